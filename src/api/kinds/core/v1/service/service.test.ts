@@ -227,6 +227,13 @@ describe("updates", () => {
     expect(check.updated(elsewhere, old).spec.clusterIPs).toBeUndefined();
   });
 
+  test("a Service that stops being a load balancer loses its addresses at once", () => {
+    const old = allocated("LoadBalancer");
+    old.status.loadBalancer = { ingress: [{ ip: "192.0.2.1", ipMode: "VIP" }] };
+    expect(check.updated((service) => (service.spec.type = "NodePort"), old).status.loadBalancer).toEqual({});
+    expect(check.updated(() => {}, old).status.loadBalancer.ingress).toHaveLength(1);
+  });
+
   test("two ports that swap names keep different node ports", () => {
     const old = allocated(
       "NodePort",

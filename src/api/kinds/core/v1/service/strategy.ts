@@ -91,6 +91,8 @@ function dropForeignFields(next: Draft<Service>, old: Draft<Service>, spec: Serv
   if (lost(needsHealthCheckPort)) drop("healthCheckNodePort");
   if (lost(isLoadBalancer)) drop("allocateLoadBalancerNodePorts", "loadBalancerClass");
   if (lost(isExternallyAccessible)) drop("externalTrafficPolicy");
+  // Otherwise a change back, to another `loadBalancerClass`, would keep addresses that no controller manages.
+  if (!isLoadBalancer(next)) next.status = { ...next.status, loadBalancer: {} };
 }
 
 function copyField<K extends keyof ServiceSpec>(to: ServiceSpec, from: ServiceSpec, field: K): void {
