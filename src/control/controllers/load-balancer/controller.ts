@@ -16,7 +16,7 @@ import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { staleCacheRequeueMs, type ControllerDescriptor, eventPermission, watch, watchChanges } from "../controller.ts";
 import { ignoreConflictOrNotFound, writeAll } from "../shared/writes.ts";
-import type { AddressPoolInput } from "./input.ts";
+import { type AddressPoolInput, loadBalancerIngressOf } from "./input.ts";
 import { affectsLoadBalancers } from "./node-addresses.ts";
 import { planLoadBalancers } from "./plan.ts";
 import { type AddressPoolReport, usablePools } from "./pools.ts";
@@ -66,6 +66,7 @@ export const loadBalancerController: ControllerDescriptor = {
         settings && balanced.length > 0
           ? planLoadBalancers({
               services: balanced,
+              unmanaged: [...(groups.get("release") ?? []), ...(groups.get("none") ?? [])].filter(hasAddresses),
               nodes: [...nodes.list()],
               nodesWithEndpoints,
               podsWithHostPort: (port) => pods.byIndex(byHostPort, port),
@@ -117,7 +118,9 @@ export const loadBalancerController: ControllerDescriptor = {
         // Report the AddressPool watch as already synced, so that other controllers do not wait for it at startup. This
         // controller checks `pools.hasSynced` itself.
         { ...watch(pools, () => [all]), synced: Promise.resolve() },
-        watch(services, (service) => (loadBalancerActionFor(service, isOn) === "none" ? [] : [all])),
+        watch(services, (service) =>
+          loadBalancerActionFor(service, isOn) === "none" && !hasAddresses(service) ? [] : [all],
+        ),
         ...(proxyPorts ? [proxyPorts.watch] : []),
         watch(slices, (slice) => (isLocal(slice) ? [all] : [])),
         watchChanges(pods, (change, enqueue) => {
@@ -139,6 +142,8 @@ export const loadBalancerController: ControllerDescriptor = {
     };
   },
 };
+
+const hasAddresses = (service: Service): boolean => loadBalancerIngressOf(service).length > 0;
 
 function serviceOf({ metadata: { namespace, labels } }: EndpointSlice): string[] {
   const name = labels?.[serviceNameLabel];

@@ -99,9 +99,13 @@ function grantsOf(
   const byKey = new Map(services.map((service) => [keyOf(service), service]));
   const conflictOf = (service: string, holder: string) => ipSharingConflict(byKey.get(service)!, byKey.get(holder)!);
   const ranges = (input.pools?.ranges ?? []).filter((range) => range.family === family);
+  const listed = [...input.services, ...(input.unmanaged ?? [])].flatMap((service) =>
+    loadBalancerIngressOf(service).map(({ ip = "" }) => [canonicalIp(ip) ?? ip, keyOf(service)] as const),
+  );
   return allocatePoolAddresses(
     claims,
     ranges,
+    listed,
     (address) => ofNodes.has(address) || address === input.apiAddress,
     conflictOf,
   );

@@ -5,6 +5,8 @@ import type { AddressRange } from "./pools.ts";
 export interface LoadBalancerInput {
   /** The Services that this controller manages. */
   readonly services: readonly Service[];
+  /** All other Services whose status lists addresses, such as those that are being deleted. */
+  readonly unmanaged?: readonly Service[];
   readonly nodes: readonly Node[];
   /** Nodes that can serve external traffic. */
   readonly eligible: readonly Node[];

@@ -6,7 +6,7 @@
  * that list, so with them a Service gets a node's address only if it was granted all of its ports there.
  */
 import { ipFamilyOf } from "#lib/base/index.ts";
-import { serviceIpFamiliesOf, keyOf } from "#api/index.ts";
+import { serviceIpFamiliesOf, keyOf, usesBuiltInLoadBalancer } from "#api/index.ts";
 import type { PortStatus, Service } from "#api/types/core.v1.ts";
 import {
   type LoadBalancerPlan,
@@ -19,7 +19,13 @@ import {
   type ReservedPorts,
 } from "./input.ts";
 import { preferredNodeAddresses } from "./node-addresses.ts";
-import { allocateHostPorts, type HostPortRequest, type PortAllocation, formatServicePort } from "./ports.ts";
+import {
+  allocateHostPorts,
+  type HostPortRequest,
+  type PortAllocation,
+  formatServicePort,
+  releasingOwner,
+} from "./ports.ts";
 
 /** A Service on this port would lock administrators out of every node. */
 const sshPort = 22;
@@ -27,9 +33,11 @@ const portInUse = "kubun.dev/PortInUse";
 
 export function assignNodeAddresses(services: readonly Service[], input: LoadBalancerInput): LoadBalancerPlans {
   const reserved = reservedFor(input.reserved);
+  const releasing = releasingPorts(services, input);
   const grants = allocateHostPorts(
     services.map(claimOf),
-    (port, claim) => reserved(port) ?? proxyOn(port, claim, input.proxy),
+    (port, claim) =>
+      reserved(port) ?? proxyOn(port, claim, input.proxy) ?? (claim.held.has(port) ? undefined : releasing.get(port)),
   );
   const ofAll = preferredNodeAddresses(input.eligible);
   return services.map((service) => {
@@ -39,9 +47,30 @@ export function assignNodeAddresses(services: readonly Service[], input: LoadBal
     const addresses = serviceIpFamiliesOf(service).flatMap((family) =>
       all.filter((address) => ipFamilyOf(address) === family),
     );
-    const granted = balance(service, grants.get(key)!, addresses, hostPortConflicts(service, input));
+    const grant = grants.get(key)!;
+    const isRefused =
+      grant.granted.size === 0 && grant.refused.entries().some(([port, owner]) => owner !== releasing.get(port));
+    const granted = {
+      ...balance(service, grant, addresses, hostPortConflicts(service, input)),
+      ...(isRefused && { isRefused }),
+    };
     return [key, input.hasForeignProxy ? withoutSharedAddresses(granted) : granted];
   });
+}
+
+/** Returns the ports that a status lists although its Service no longer asks for them on the nodes, with their owners. */
+function releasingPorts(
+  onNodes: readonly Service[],
+  { services, unmanaged = [] }: LoadBalancerInput,
+): Map<string, string> {
+  const asking = new Set(onNodes);
+  const entries = [...services, ...unmanaged].filter(usesBuiltInLoadBalancer).flatMap((service) => {
+    const { service: key, ports, held } = claimOf(service);
+    return [...held.difference(new Set(asking.has(service) ? ports : []))].map(
+      (port) => [port, releasingOwner(key)] as const,
+    );
+  });
+  return new Map(entries);
 }
 
 /** Withholds the addresses on which something else owns one of the Service's ports. */
@@ -93,7 +122,7 @@ function balance(
 ): LoadBalancerPlan {
   const { granted } = grant;
   const problem = problemOf(grant, conflicts);
-  if (granted.size === 0) return { ingress: [], ...problem, ...(grant.refused.size > 0 && { isRefused: true }) };
+  if (granted.size === 0) return { ingress: [], ...problem };
   // Keep the current addresses, because they may have been published elsewhere.
   if (addresses.length === 0) return { ingress: loadBalancerIngressOf(service), problem: noAvailableNodesMessage };
   const isGranted = (port: string, ip: string) =>

@@ -207,6 +207,47 @@ describe("status", () => {
   });
 });
 
+// Proxies follow the status, and the Service's owner can make every write to it fail.
+describe("what a Service's status still lists goes to no other Service", () => {
+  const pools = { ranges: [parseAddressRange("192.0.2.1-192.0.2.9")!], since: "2026-01-01T00:00:03Z" };
+  const served = (input: Partial<LoadBalancerInput>) => {
+    const service = balancer("a", [5432]);
+    return planServiceStatus(service, balance([service], threeNodes, [], input)[0]!, startMs)!.next;
+  };
+  const changed = (service: Service, spec: Partial<ServiceSpec>) => ({
+    ...service,
+    spec: { ...service.spec, ...spec },
+  });
+  const moved = { loadBalancerIP: "192.0.2.7" };
+
+  test.each<[string, Service[], Service[]]>([
+    ["asks for another one", [changed(served({ pools }), moved)], []],
+    ["has dropped its IP family", [changed(served({ pools }), { clusterIPs: ["fd00:43::5"] })], []],
+    ["is being deleted", [], [served({ pools })]],
+  ])("an address, if the Service %s", (_name, services, unmanaged) => {
+    const plan = (spec = {}) =>
+      balance([balancer("bb", [5432], spec), ...services], threeNodes, [], { pools, unmanaged });
+    expect(plan()[0]!.ingress[0]!.ip).toBe("192.0.2.2");
+    expect(plan({ loadBalancerIP: "192.0.2.1" })[0]).toEqual({
+      ingress: [],
+      problem: "the address 192.0.2.1 belongs to the Service default/a, which is releasing it",
+    });
+  });
+
+  test.each<[string, Service[], Partial<LoadBalancerInput>]>([
+    ["has dropped it", [changed(served({}), { ports: [{ port: 81 }] })], {}],
+    ["moves to a pool", [changed(served({}), moved)], { pools }],
+    ["is being deleted", [], { unmanaged: [served({})] }],
+  ])("a port, if the Service %s", (_name, services, input) => {
+    const other = balancer("bb", [81]);
+    const onNodes = planServiceStatus(other, { ingress: [{ ip: "10.0.0.1", ports: [] }] }, startMs)!.next;
+    expect(balance([changed(onNodes, { ports: [{ port: 5432 }] }), ...services], threeNodes, [], input)[0]).toEqual({
+      ingress: [],
+      problem: "port 5432/TCP of the nodes belongs to the Service default/a, which is releasing it",
+    });
+  });
+});
+
 describe("a port of the HTTP proxy", () => {
   const web = balancer("a", [80]);
   const isGranted = (service: Service, used: number[], hostOwners: string[] = []) =>

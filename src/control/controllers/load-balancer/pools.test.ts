@@ -39,6 +39,7 @@ function grant(...lines: readonly string[]): string[] {
   const grants = allocatePoolAddresses(
     claims,
     [parseAddressRange("192.0.2.1-192.0.2.4")!],
+    claims.flatMap(({ service, held }) => (held ? [[held, service] as const] : [])),
     (address) => address === "192.0.2.2",
     () => "no key",
   );
@@ -51,7 +52,7 @@ function grant(...lines: readonly string[]): string[] {
 test.each([
   ["free non-node addresses are assigned by Service age", ["b 2", "a 1"], ["b 192.0.2.3", "a 192.0.2.1"]],
   ["an address is kept", ["a 1", "b 2 (192.0.2.1)"], ["a 192.0.2.3", "b 192.0.2.1"]],
-  ["a new request replaces the address", ["a 1 =192.0.2.4 (192.0.2.1)", "b 2"], ["a 192.0.2.4", "b 192.0.2.1"]],
+  ["a new request replaces the address", ["a 1 =192.0.2.4 (192.0.2.1)", "b 2"], ["a 192.0.2.4", "b 192.0.2.3"]],
   ["an address changes if it is no longer in a pool", ["a 1 (192.0.2.9)"], ["a 192.0.2.1"]],
   [
     "a requested address is not assigned if it is taken or outside the pools",

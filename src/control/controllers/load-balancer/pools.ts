@@ -10,6 +10,7 @@ import {
   parseCidr,
   parseIp,
 } from "#lib/base/index.ts";
+import { releasingOwner } from "./ports.ts";
 
 export interface AddressRange {
   readonly family: IpFamily;
@@ -77,12 +78,14 @@ export type AddressAllocation = { readonly address: string } | { readonly proble
  * Allocates pool addresses. A Service keeps its address for as long as that address is in a pool, and free addresses go
  * to the oldest Services first. A Service that can share an address does so instead of taking a free address.
  *
+ * @param listed the addresses in the stored status of any Service
  * @param isUsed reports whether a host already has the address
  * @param conflictOf returns the reason that a Service cannot share the holder's address, if any
  */
 export function allocatePoolAddresses(
   claims: readonly PoolAddressRequest[],
   ranges: readonly AddressRange[],
+  listed: readonly (readonly [address: string, service: string])[],
   isUsed: (address: string) => boolean,
   conflictOf: (service: string, holder: string) => string | undefined,
 ): ReadonlyMap<string, AddressAllocation> {
@@ -112,11 +115,16 @@ export function allocatePoolAddresses(
     const { held, requested = held } = claim;
     if (held !== undefined && requested === held && problemOf(claim, held) === undefined) grant(claim, held);
   }
-  const free = freeAddresses(ranges, (address) => !holders.has(address) && !isUsed(address));
+  const releasing = new Map(listed.filter(([address, service]) => !holders.get(address)?.includes(service)));
+  const newcomerProblemOf = (claim: PoolAddressRequest, address: string): string | undefined => {
+    const owner = releasing.get(address);
+    return problemOf(claim, address) ?? (owner && `the address ${address} belongs to ${releasingOwner(owner)}`);
+  };
+  const free = freeAddresses(ranges, (address) => !holders.has(address) && !releasing.has(address) && !isUsed(address));
   for (const claim of byAge.filter(({ service }) => !grants.has(service))) {
     const shared = [...(addressesByKey.get(claim.sharingKey) ?? [])];
-    const address = claim.requested ?? shared.find((each) => !problemOf(claim, each)) ?? free.next().value;
-    const problem = address === undefined ? "all address pools are exhausted" : problemOf(claim, address);
+    const address = claim.requested ?? shared.find((each) => !newcomerProblemOf(claim, each)) ?? free.next().value;
+    const problem = address === undefined ? "all address pools are exhausted" : newcomerProblemOf(claim, address);
     if (problem === undefined) grant(claim, address!);
     else grants.set(claim.service, { problem });
   }

@@ -67,3 +67,9 @@ export function hostPortsOf({ spec, status }: Pod): string[] {
       port && !isLoopbackIp(hostIP) ? [formatServicePort({ port, protocol })] : [],
     );
 }
+
+/**
+ * Proxies follow a Service's stored status, and its owner can make the controller's writes fail. So an address or a port
+ * stays taken until a write has removed it from the status.
+ */
+export const releasingOwner = (service: string): string => `the Service ${service}, which is releasing it`;
