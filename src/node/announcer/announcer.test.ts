@@ -13,8 +13,7 @@ const balancer = (name: string): Service => ({
   status: { loadBalancer: { ingress: [{ ip: "192.0.2.5" }] } },
 });
 
-test("an address is announced until the last Service that shares it is gone", () => {
-  const services = new MemoryInformer<Service>().put(balancer("tcp"), balancer("udp"));
+function start(services: MemoryInformer<Service>) {
   const listened = new Set<string>();
   const announcer = startAnnouncer({
     world: createFakeWorld(),
@@ -34,6 +33,19 @@ test("an address is announced until the last Service that shares it is gone", ()
       close: () => undefined,
     }),
   });
+  return { announcer, listened };
+}
+
+test("a node's own address is not announced, whatever a Service's annotation says", () => {
+  const status = { loadBalancer: { ingress: [{ ip: "192.0.2.2", ports: [{ port: 80, protocol: "TCP" as const }] }] } };
+  const { announcer, listened } = start(new MemoryInformer<Service>().put({ ...balancer("web"), status }));
+  expect([...listened]).toEqual([]);
+  announcer.stop();
+});
+
+test("an address is announced until the last Service that shares it is gone", () => {
+  const services = new MemoryInformer<Service>().put(balancer("tcp"), balancer("udp"));
+  const { announcer, listened } = start(services);
   services.delete(balancer("tcp"));
   expect([...listened]).toEqual(["192.0.2.5"]);
   services.delete(balancer("udp"));

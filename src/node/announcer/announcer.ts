@@ -296,8 +296,11 @@ class NodeAnnouncer implements Announcer {
   };
 }
 
+/** An entry with ports is a node's own address, and a Service's owner can write the annotation that names announcers. */
 const ipsOf = ({ status }: Service): readonly string[] =>
-  (status?.loadBalancer?.ingress ?? []).slice(0, 2).flatMap(({ ip = "" }) => canonicalIp(ip) ?? []);
+  (status?.loadBalancer?.ingress ?? [])
+    .slice(0, 2)
+    .flatMap(({ ip = "", ports }) => (ports ? [] : (canonicalIp(ip) ?? [])));
 
 const internalIpOf = (node: Node | undefined, family: IpFamily): string | undefined =>
   node && nodeAddressOf(node, "InternalIP", family);
