@@ -13,6 +13,7 @@ import { liveMeta } from "#test/support/live-objects.ts";
 import type { Backup, BackupSchedule, BackedUpVolume } from "../api/kinds/backup.ts";
 import {
   type BackupInput,
+  fitSkippedInStatus,
   fitVolumesInStatus,
   groupBackupSources,
   planBackup,
@@ -564,4 +565,12 @@ test("a namespace with too many volumes loses only its own from a backup", () =>
   const { volumes, errors } = fitVolumesInStatus([...flood, volume("shop/db")]);
   expect(volumes).toContainEqual(volume("shop/db"));
   expect([volumes.length < 4_000, volumes.length + errors.length]).toEqual([true, 5_001]);
+});
+
+test("long share names neither overflow a Backup's status nor displace other skipped sources", () => {
+  const skipped = (source: string) => ({ source, reason: "Undecided" }) as const;
+  const flood = Array.from({ length: 600 }, (_, index) => skipped(`nfs://a/ns/n${index}/${"\0".repeat(20_000)}`));
+  const kept = fitSkippedInStatus([...flood, skipped("shop/db")], (source) => source.split("/").at(-2));
+  expect(kept).toContainEqual(skipped("shop/db"));
+  expect(JSON.stringify(kept).length).toBeLessThan(110_000);
 });

@@ -67,6 +67,7 @@ import {
   type NodeBackupPlan,
   planBackup,
   planImageBackup,
+  fitSkippedInStatus,
   fitVolumesInStatus,
   snapshotsOf,
   type BackupSourceGroup,
@@ -80,7 +81,6 @@ const earlyStateMs = 30_000;
 const progressMs = 3_000;
 /** These limits keep the status well below the store's object size limit, whatever nodes report. */
 const errorsMax = 20;
-const skippedMax = 500;
 const errorLengthMax = 1_000;
 
 /** Returns the namespace of the first claim, pod or image that a source ID or an error names. */
@@ -318,11 +318,7 @@ export class BackupRun {
       ...(this.#substitution && { keyMismatchError: this.#substitution }),
       ...(this.#repairs.length > 0 && { repairs: this.#repairs.slice(0, errorsMax) }),
       volumes: volumes.toSorted((a, b) => a.claim.localeCompare(b.claim) || a.name.localeCompare(b.name)),
-      skipped: fairShare(
-        this.#skipped.toSorted((a, b) => a.source.localeCompare(b.source)),
-        skippedMax,
-        ({ source }) => namespaceIn(source),
-      ),
+      skipped: fitSkippedInStatus(this.#skipped, namespaceIn),
       sizeBytes: Math.min(this.#sizeBytes, Number.MAX_SAFE_INTEGER),
       addedBytes: Math.min(this.#addedBytes, Number.MAX_SAFE_INTEGER),
       completionTime: formatTime(this.#context.world.clock.now()),

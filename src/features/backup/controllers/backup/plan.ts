@@ -31,7 +31,14 @@ import {
   type StoredSnapshot,
   type VolumeToBackUp,
 } from "../../api/backups.ts";
-import type { BackedUpVolume, Backup, BackupTarget, PinnedRepository, RepositoryName } from "../../api/kinds/backup.ts";
+import type {
+  BackedUpVolume,
+  SkippedSource,
+  Backup,
+  BackupTarget,
+  PinnedRepository,
+  RepositoryName,
+} from "../../api/kinds/backup.ts";
 import type { Restore } from "../../api/kinds/restore.ts";
 
 export interface BackupInput extends Omit<BackupSourceInput, "nodeNames"> {
@@ -301,4 +308,23 @@ export function fitVolumesInStatus(saved: readonly BackedUpVolume[]) {
         `${claim || name} was not saved: the backup has too many volumes; use "agent volume exclude"`,
     );
   return { volumes, errors };
+}
+
+const skippedMax = { count: 500, length: 100_000, sourceLength: 1_000 };
+
+/** Returns each owner's share of the skipped sources, sorted. A tenant chooses the names of its NFS shares. */
+export function fitSkippedInStatus(
+  skipped: readonly SkippedSource[],
+  ownerOf: (source: string) => unknown,
+): SkippedSource[] {
+  const lengthOf = (each: SkippedSource) => JSON.stringify(each).length;
+  const bySource = (a: SkippedSource, b: SkippedSource) => a.source.localeCompare(b.source);
+  const cut = skipped
+    .map((each) => ({ ...each, source: each.source.slice(0, skippedMax.sourceLength) }))
+    .sort(bySource);
+  let length = 0;
+  return fairOrder(cut, ({ source }) => ownerOf(source), lengthOf)
+    .slice(0, skippedMax.count)
+    .filter((each) => (length += lengthOf(each)) <= skippedMax.length)
+    .sort(bySource);
 }
