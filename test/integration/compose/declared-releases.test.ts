@@ -297,6 +297,19 @@ test("a rollback leaves a service on the node of its claim", async () => {
   expect((await project.planRollback({ number: 1 })).changes).toEqual([]);
 });
 
+test("a rollback asks before it changes a route that another user may have written into the release", async () => {
+  const routed = (host: string) => ({ web: { expose: [80], "x-kubun": { host } } });
+  const project = await deploy(routed("old.localhost"));
+  await project.up(routed("new.localhost"));
+  await project.up({ web: { ...routed("new.localhost").web, ...version("two") } });
+  const risksOf = async (number: number) => (await project.planRollback({ number })).risks;
+  expect(await risksOf(1)).toEqual([]);
+
+  await edit(project, "create rolebinding tenant --clusterrole edit --user tenant");
+  expect(await risksOf(1)).toEqual([{ type: "host", name: "web", items: ["old.localhost"] }]);
+  expect(await risksOf(2)).toEqual([]);
+});
+
 describe("a second writer", () => {
   const db = { volumes: ["data:/data"] };
   const question = "the volume data gains a concurrent writer";

@@ -23,6 +23,8 @@ export const composeEnglish = {
     replace: (name, [path, from, to]) =>
       `Switch ${path} in ${name} from ${from} to ${to}. The old data is kept, but not copied.`,
     route: (name, items) => `Serve ${name} without its ${items.join(", ")}.`,
+    host: (name, items) =>
+      `Apply the Ingress ${name} for ${items.join(", ")} with your permissions. Other users of the namespace can edit its releases.`,
     secret: (name, items) => `Revert ${items.join(", ")} in ${name}. An old password or key may no longer be valid.`,
     image: (name, items) => `Change the image of ${name}. It may not be able to read the data in ${items.join(", ")}.`,
   } satisfies Record<Risk["type"], (name: string, items: readonly string[]) => string>,

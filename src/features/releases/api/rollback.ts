@@ -1,11 +1,14 @@
 /** A rollback deploys an older release. It needs no source files, changes no volume, and reruns no migration. */
+import { resourceReferences } from "#api/client/index.ts";
 import {
   findDeletedPodDependencies,
   type Draft,
+  isReason,
   type KubeObject,
   type PodDependency,
   podTemplateOf,
 } from "#api/index.ts";
+import { mayGrantWrites } from "#api/kubun/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { cloneJson, errorMessage } from "#lib/base/index.ts";
@@ -41,6 +44,7 @@ import {
 import { persistentMountsOf } from "./persistent-mounts.ts";
 import { requireImages } from "./require-images.ts";
 import { type AcceptedRisks, describeRisk, type Risk, rollbackRisksOf } from "./risks.ts";
+import { hostRisksOf } from "./route-risks.ts";
 import { contentHashOf } from "./settings.ts";
 
 export interface RollbackOptions {
@@ -115,7 +119,11 @@ export async function planRollback(
   const tasks = workloads.filter((each) => application.isTask(each, manifests, present));
   const notRerun = tasks.map(({ metadata }) => metadata.name!);
   const reverted = rollbackRisksOf(lastRun, plan.manifests).filter(({ name }) => !notRerun.includes(name));
-  const risks = [...plan.risks, ...(isAutomatic ? [] : reverted)];
+  const risks = [
+    ...plan.risks,
+    ...(await findHostRisks(application, manifests, present)),
+    ...(isAutomatic ? [] : reverted),
+  ];
   return {
     target,
     keepsVariables,
@@ -170,6 +178,24 @@ export async function rollBackFailedRelease(application: ManagedApplication): Pr
   const marked = [...rejected, ...workloads].slice(0, 1).map(({ manifest }) => manifest);
   await markMixedRelease(application, marked, String(number));
   return `The rollback to release ${number} ${cause}\nTo review it, run "${application.commands.rollback} ${number}".`;
+}
+
+/** Admission trusts an administrator with any host, but whoever may edit the namespace can write its releases. */
+async function findHostRisks(
+  { client, namespace }: ManagedApplication,
+  manifests: readonly KubeObject[],
+  present: readonly KubeObject[],
+): Promise<readonly Risk[]> {
+  const risks = hostRisksOf(manifests, present);
+  if (risks.length === 0) return [];
+  try {
+    const { items } = await client.list(resourceReferences.roleBindings, { namespace });
+    return items.some(mayGrantWrites) ? risks : [];
+  } catch (error) {
+    // The caller is a tenant, whose hosts admission checks.
+    if (isReason(error, "Forbidden")) return [];
+    throw error;
+  }
 }
 
 function undefinedIfDamaged(error: unknown): undefined {

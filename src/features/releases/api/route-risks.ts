@@ -1,7 +1,8 @@
 /** Compares the protection of each host and path before and after a deployment. Pure. */
 import type { Draft, KubeObject } from "#api/index.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
-import { cidrContains, hostCidr, isIp, parseCidr } from "#lib/base/index.ts";
+import { cidrContains, equalJson, hostCidr, isIp, parseCidr } from "#lib/base/index.ts";
+import { findObject } from "./manifests.ts";
 import type { Risk } from "./risks.ts";
 
 interface Route {
@@ -58,6 +59,22 @@ export function routeRisksOf(
   });
   return [...new Map(risks.map((risk) => [risk.name, risk])).values()];
 }
+
+/** Returns a risk for each Ingress that differs from the live one. `*` stands for requests to any host. */
+export function hostRisksOf(manifests: readonly KubeObject[], present: readonly KubeObject[]): readonly Risk[] {
+  return manifests.flatMap((manifest): Risk[] => {
+    if (manifest.kind !== "Ingress") return [];
+    const { metadata, spec = {} } = manifest as Draft<Ingress>;
+    const live = findObject(present, manifest) as Draft<Ingress> | undefined;
+    if (live && isPartOf(spec, live.spec) && isPartOf(metadata.annotations, live.metadata.annotations)) return [];
+    const hosts = (spec.rules ?? []).map(({ host }) => host || "*");
+    const aliases = settingOf(manifest, "server-alias") ?? [];
+    const items = [...new Set([...hosts, aliases, spec.defaultBackend ? "*" : []].flat())];
+    return [{ type: "host", name: metadata.name!, items }];
+  });
+}
+
+const isPartOf = (part: object = {}, whole: object = {}): boolean => equalJson({ ...whole, ...part }, whole);
 
 const routesOf = (objects: readonly KubeObject[]): readonly Route[] =>
   objects.flatMap((ingress) =>
