@@ -56,7 +56,9 @@ export class StoreQuota {
     if (added <= 0) return undefined;
     const { namespace } = growth;
     const share = namespace === "" ? undefined : this.#options.annotationsOf(namespace)?.[storeQuotaAnnotation];
-    if (share !== undefined) this.#checkShare(growth, added, share);
+    // Only controllers write slices. A refused update would leave a former address, which another pod may get next.
+    const isSliceUpdate = growth.formerBytes !== undefined && growth.definition.group === "discovery.k8s.io";
+    if (share !== undefined && !isSliceUpdate) this.#checkShare(growth, added, share);
     this.#checkTotal(growth, added);
     if (share === undefined) return undefined;
     this.#addPending(namespace, added);
