@@ -3,7 +3,7 @@ export type { NodePodNetwork, PodNetworkOptions } from "./network.ts";
 export { findBlockingFirewalls } from "./firewall/host-firewalls.ts";
 export type { PodProbe } from "./probe.ts";
 export { type AppliedPath, Mesh } from "./paths/mesh.ts";
-export { readDnsClient, recordDnsClient } from "./pool.ts";
+export { readDnsClient, readHostPorts, recordDnsClient } from "./pool.ts";
 export { CniNetwork, releasePodNamespaces } from "./cni/cni-network.ts";
 export type { CniDirectories } from "./cni/directories.ts";
 export { MetadataTable } from "./cni/metadata-table.ts";

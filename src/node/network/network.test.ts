@@ -8,6 +8,7 @@ import { nft, NftBatch, NftSocket, readSysctl, RouteSocket, writeSysctl } from "
 import { setNetworkNamespace } from "#lib/linux/io.ts";
 import { thrownErrorCode, connectMachines, TestNamespace } from "#test/netns/netns.ts";
 import { createPodNetwork, type NodePodNetwork } from "./network.ts";
+import { readHostPorts } from "./pool.ts";
 import type { AttachRequest } from "./types.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
@@ -134,6 +135,25 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(reaches(heir)).toBe(false);
     network.allowCloudMetadata(new Set());
     expect(reaches(a.namespace)).toBe(false);
+  });
+
+  test("an address goes to no other namespace while a pod's status lists it", async () => {
+    const { ip } = await pod("a");
+    await network.detach("a");
+    network.followListedAddresses(() => [{ address: ip, namespace: "a" }]);
+    const ipOf = async (sandboxId: string) => {
+      const request = { sandboxId, netnsPath: namespace().path, portMappings: [], pod: { namespace: sandboxId } };
+      return (await network.attach({ ...request, preferredIp: ip })).ips[0];
+    };
+    expect(await ipOf("b")).not.toBe(ip);
+    expect(await ipOf("a")).toBe(ip);
+  });
+
+  test("another process can read the host ports that Services must yield to", async () => {
+    await pod("a", [tcp(80, 8080), tcp(80, 8081, "127.0.0.1")]);
+    expect(readHostPorts(directory, "TCP")).toEqual([{ address: "::", port: 8080, namespace: "a" }]);
+    await network.detach("a");
+    expect(readHostPorts(directory, "TCP")).toEqual([]);
   });
 
   test("a failed repair is reported until it succeeds, and does not block other pods", async () => {

@@ -68,6 +68,11 @@ export interface PodNetworkOptions {
 
 type NodeAttachRequest = Omit<AttachRequest, "pod"> & { readonly pod?: { readonly namespace: string } };
 
+interface ListedAddress {
+  readonly address: string;
+  readonly namespace: string;
+}
+
 export interface NodePodNetwork extends PodNetwork {
   attach(request: NodeAttachRequest): Promise<{ readonly ips: readonly string[] }>;
   /** The pods' gateway address in each IP family, such as `10.42.0.1`. They are on `lo` after `start`. */
@@ -81,6 +86,11 @@ export interface NodePodNetwork extends PodNetwork {
   setPeers(peers: readonly PeerRoute[], probing?: PathProbeConfig): void;
   /** Sets the namespaces whose pods may reach the cloud's metadata service. If it throws, `repair` retries. */
   allowCloudMetadata(namespaces: ReadonlySet<string>): void;
+  /**
+   * Keeps the addresses that pods' stored statuses list from going to other namespaces. Policies and proxies follow
+   * those statuses, and a tenant can make the write fail that would remove a released address.
+   */
+  followListedAddresses(list: () => readonly ListedAddress[]): void;
   /** Returns whether a pod uses this TCP host port, on any address. */
   hasHostPort(port: number): boolean;
   /**
@@ -149,6 +159,7 @@ class RoutedPodNetwork implements NodePodNetwork {
   #devices: HostDevices | undefined;
   #peerAddresses: ReadonlySet<string> = new Set();
   #metadataNamespaces: ReadonlySet<string> = new Set();
+  #listedAddresses: () => readonly ListedAddress[] = () => [];
 
   constructor(options: PodNetworkOptions) {
     const { world, directory, ownPorts = [], routedNetworks = [] } = options;
@@ -202,13 +213,13 @@ class RoutedPodNetwork implements NodePodNetwork {
   async attach(request: NodeAttachRequest): Promise<{ readonly ips: readonly string[] }> {
     const route = this.#started();
     const existing = this.#pool.get(request.sandboxId);
+    const namespace = request.pod?.namespace;
+    const avoided = new Set(
+      this.#listedAddresses().flatMap((each) => (each.namespace === namespace ? [] : each.address)),
+    );
     const reservation =
       existing ??
-      this.#pool.reserve({
-        ...request,
-        namespace: request.pod?.namespace,
-        portMappings: this.#admitHostPorts(request.portMappings),
-      });
+      this.#pool.reserve({ ...request, namespace, portMappings: this.#admitHostPorts(request.portMappings) }, avoided);
     try {
       // This comes first, because the address may have belonged to a pod that was allowed.
       this.#updateMetadataClients();
@@ -221,6 +232,10 @@ class RoutedPodNetwork implements NodePodNetwork {
       throw error;
     }
     return { ips: reservation.addresses };
+  }
+
+  followListedAddresses(list: () => readonly ListedAddress[]): void {
+    this.#listedAddresses = list;
   }
 
   #admitHostPorts(wanted: AttachRequest["portMappings"]): IpReservation["portMappings"] {

@@ -12,8 +12,18 @@
  * address.
  */
 import * as v from "valibot";
-import { addressAt, type Cidr, cidrSize, formatCidr, formatVersions, parseIp } from "#lib/base/index.ts";
-import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  addressAt,
+  anyAddress,
+  type Cidr,
+  cidrSize,
+  formatCidr,
+  formatVersions,
+  isIp,
+  isLoopbackIp,
+  parseIp,
+} from "#lib/base/index.ts";
+import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { discardMirror, readMirroredFile, withoutMirrorSuffix, writeMirror } from "#lib/base/io.ts";
 import { decodeVersionedJson, type Infer, opaqueObject, SchemaError } from "#lib/base/schema/index.ts";
@@ -95,15 +105,18 @@ export class AddressPool {
     return this.#byAddress.values();
   }
 
-  /** Idempotent: a sandbox that already has an address keeps it. */
+  /** Idempotent: a sandbox that already has an address keeps it. A new one gets none of the `avoided` addresses. */
   reserve(
     request: Pick<IpReservation, "sandboxId" | "portMappings" | "namespace"> &
       Pick<AttachRequest, "preferredIp" | "dockerDns">,
+    avoided: ReadonlySet<string> = new Set(),
   ): IpReservation {
     const { sandboxId, portMappings, namespace, dockerDns } = request;
     const existing = this.#bySandbox.get(sandboxId);
     if (existing !== undefined) return existing;
-    const index = this.#indexIfFree(request.preferredIp) ?? this.#nextFree();
+    const isFree = (address: string) => !this.#byAddress.has(address) && !avoided.has(address);
+    const { preferredIp = "" } = request;
+    const index = (isFree(preferredIp) ? this.#indexOf(preferredIp) : undefined) ?? this.#nextFree(isFree);
     const addresses = this.#ranges.map((range) => addressAt(range, firstOffset + index));
     const reservation = {
       sandboxId,
@@ -138,17 +151,17 @@ export class AddressPool {
     if (reservation.sandboxId !== "") this.#bySandbox.set(reservation.sandboxId, reservation);
   }
 
-  #indexIfFree(text = ""): number | undefined {
+  #indexOf(text: string): number | undefined {
     const address = parseIp(text);
-    if (address === undefined || this.#byAddress.has(text)) return undefined;
+    if (address === undefined) return undefined;
     const index = Number(address.value - this.#ranges[0]!.value) - firstOffset;
     return index >= 0 && index < this.#count ? index : undefined;
   }
 
-  #nextFree(): number {
+  #nextFree(isFree: (address: string) => boolean): number {
     for (let step = 0; step < this.#count; step++) {
       const index = (this.#next + step) % this.#count;
-      if (!this.#byAddress.has(addressAt(this.#ranges[0]!, firstOffset + index))) return index;
+      if (isFree(addressAt(this.#ranges[0]!, firstOffset + index))) return index;
     }
     throw new Error(
       `no free pod address in ${this.#ranges.map(formatCidr).join()}: all ${this.#byAddress.size} are in use; ` +
@@ -168,16 +181,26 @@ export const poolDirectoryOf = (networkDirectory: string): string => join(networ
  * Returns the namespaces of the pod with this first address. Another process may call this. The file exists before
  * the pod can send a packet, and a pod can send only from its own address.
  */
-export function readDnsClient(
-  networkDirectory: string,
-  address: string,
-): Pick<IpReservation, "namespace" | "dnsNamespace"> {
+export function readDnsClient(networkDirectory: string, address: string): Partial<IpReservation> {
   try {
     return readReservation(join(poolDirectoryOf(networkDirectory), address), address);
   } catch {
     // The client is not a pod of this node, or the file is from a newer version.
     return {};
   }
+}
+
+/** Returns the host ports that this node's pods have on other addresses than loopback. Another process may call this. */
+export function readHostPorts(networkDirectory: string, protocol: HostPort["protocol"]) {
+  const directory = poolDirectoryOf(networkDirectory);
+  const addresses = existsSync(directory) ? readdirSync(directory).filter(isIp) : [];
+  return addresses.flatMap((address) => {
+    const { namespace, portMappings = [] } = readDnsClient(networkDirectory, address);
+    if (namespace === undefined) return [];
+    return portMappings
+      .filter((each) => each.protocol === protocol && !isLoopbackIp(each.hostIp))
+      .map(({ hostIp, hostPort }) => ({ address: hostIp || anyAddress.IPv6, port: hostPort, namespace }));
+  });
 }
 
 /**

@@ -346,6 +346,20 @@ describe("a node's NetworkPolicy rules", () => {
   });
 });
 
+test("a pod whose status still lists a former address cannot lift the policy of that address", () => {
+  const planner = new PolicyPlanner("IPv4");
+  const podIn = (namespace: string) =>
+    ({ key: `${namespace}/p`, namespace, labels: {}, ports: [], isLocal: true, addresses: ["10.42.0.2"] }) as const;
+  const spec = { podSelector: {}, policyTypes: ["Ingress"] };
+  planner.setPolicy("shop", "deny", { metadata: { namespace: "shop" }, spec } as unknown as NetworkPolicy);
+  planner.setPod(podIn("preview"));
+  planner.setPod(podIn("shop"));
+  planner.setPod({ ...podIn("preview"), labels: { changed: "yes" } });
+  expect(planner.takeAll().pods).toHaveLength(1);
+  planner.deletePod(podIn("preview"));
+  expect(planner.takeAll().pods).toHaveLength(1);
+});
+
 describe("a namespace that needs too many rules", () => {
   const count = <T>(length: number, make: (index: number) => T) => Array.from({ length }, (_, index) => make(index));
   const manyPorts = (id: number) => ({

@@ -187,7 +187,9 @@ export class PolicyPlanner {
     if (!pod.isLocal) return;
     this.#localPods.add(pod);
     this.#unsettled.add(pod);
-    for (const address of pod.addresses) this.#owners.set(address, pod);
+    // An unrelated change does not win back an address that a stale status still lists.
+    for (const address of pod.addresses)
+      if (!old?.addresses.includes(address) || !this.#owners.has(address)) this.#owners.set(address, pod);
   }
 
   deletePod({ namespace, key }: Pick<PodInfo, "namespace" | "key">): void {

@@ -8,9 +8,14 @@ import type { ComponentProblem } from "#api/problems/index.ts";
 import { anyAddress, isLoopbackIp } from "#lib/base/index.ts";
 import type { Frontend } from "./plan.ts";
 
-export type ListHostListeners = (
-  protocol: "TCP" | "UDP",
-) => readonly { readonly address: string; readonly port: number }[];
+export type ListHostListeners = (protocol: "TCP" | "UDP") => readonly HostListener[];
+
+interface HostListener {
+  readonly address: string;
+  readonly port: number;
+  /** Set for a pod's host port, which a Service in the same namespace may shadow. */
+  readonly namespace?: string;
+}
 
 export class HostListeners {
   readonly #listenersOf: ListHostListeners;
@@ -40,7 +45,7 @@ export class HostListeners {
     const known = this.#shared.get(key)?.all ?? [];
     // Reading the sockets is expensive, so do it only for new frontends, not for endpoint changes.
     if (all.some((each) => !known.some((other) => other.key === each.key))) this.#listeners.clear();
-    const kept = all.filter((each) => this.#isKept(each));
+    const kept = all.filter((each) => this.#isKept(service, each));
     if (all.length === 0) this.#shared.delete(key);
     else this.#shared.set(key, { service, all, kept });
     return frontends.filter((each) => !kept.includes(each));
@@ -50,16 +55,18 @@ export class HostListeners {
   findChanges(): readonly string[] {
     this.#listeners.clear();
     return [...this.#shared.values()]
-      .filter(({ all, kept }) => all.some((each) => this.#isKept(each) !== kept.includes(each)))
+      .filter(({ service, all, kept }) => all.some((each) => this.#isKept(service, each) !== kept.includes(each)))
       .map(({ service }) => service);
   }
 
-  #isKept({ protocol, address, port }: Frontend): boolean {
+  #isKept(service: string, { protocol, address, port }: Frontend): boolean {
     if (protocol !== "TCP" && protocol !== "UDP") return false;
     if (!this.#listeners.has(protocol)) this.#listeners.set(protocol, this.#listenersOf(protocol));
     const covering = [address, anyAddress.IPv6, ...(address.includes(":") ? [] : [anyAddress.IPv4])];
     // A yielding node port covers all addresses except loopback.
     const collides = (other: string) => (address === "" ? !isLoopbackIp(other) : covering.includes(other));
-    return this.#listeners.get(protocol)!.some((each) => each.port === port && collides(each.address));
+    return this.#listeners
+      .get(protocol)!
+      .some((each) => each.port === port && collides(each.address) && each.namespace !== service.split("/")[0]);
   }
 }

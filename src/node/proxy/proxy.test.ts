@@ -69,6 +69,29 @@ test("a listening host process takes precedence over a load balancer port, even 
   await proxy.stop();
 });
 
+test.each([
+  ["shop", []],
+  ["default", ["192.0.2.1/TCP/9999"]],
+])("with a host port in the namespace %s, a load balancer in default gets %j", async (namespace, served) => {
+  const { dataplane, external } = recordingDataplane();
+  const port = { port: 9999, protocol: "TCP" } as const;
+  const web = service("web", "10.43.0.80", [port], { type: "LoadBalancer" });
+  web.status = { loadBalancer: { ingress: [{ ip: "192.0.2.1", ports: [port] }] } };
+  const proxy = createProxy({
+    world: createFakeWorld(),
+    services: new MemoryInformer<Service>().put(web),
+    endpointSlices: new MemoryInformer<EndpointSlice>(),
+    nodeName: testNode,
+    dataplanes: [dataplane],
+    reserved: { nodes: new MemoryInformer<Node>().put(node(testNode, "192.0.2.1")), ports: [] },
+    listenersOf: () => [{ address: "::", port: 9999, namespace }],
+  });
+  proxy.start();
+  await proxy.settled();
+  expect(external()).toEqual(served);
+  await proxy.stop();
+});
+
 test("a Service cannot take over node-to-node ports", async () => {
   const { dataplane, external } = recordingDataplane();
   const ports = [{ name: "raft", port: 2380 }, { name: "web" }];

@@ -11,6 +11,7 @@ import { connectToApi } from "../api-access.host.ts";
 import { offlineCache } from "../offline-cache.ts";
 import { allNamespaces } from "./network.ts";
 import { containerRuntime } from "./runtime.ts";
+import { listedAddressesOf } from "./pod-addresses.ts";
 import { kubeletSetup } from "./setup.ts";
 
 /** The longest that a ruleset flush leaves the addresses open with `--pod-network cni`. */
@@ -40,7 +41,7 @@ export const cloudMetadataGrants = defineComponent({
       what: "the rules for cloud metadata addresses",
       apply() {
         network?.allowCloudMetadata(allowed);
-        const clients = [...(pods?.list() ?? [])].filter(isAllowed).flatMap(addressesOf);
+        const clients = [...(pods?.list() ?? [])].filter(isAllowed).flatMap(listedAddressesOf);
         for (const table of tables) table.replace(clients);
       },
       isIntact: () => tables.every((table) => table.exists()),
@@ -64,9 +65,3 @@ export const cloudMetadataGrants = defineComponent({
   },
   health: ({ problem }) => (problem === undefined ? undefined : { code: "ComponentUnhealthy", detail: problem }),
 });
-
-/** A finished pod's address may already belong to another pod. */
-function addressesOf({ spec, status }: Pod): readonly string[] {
-  const hasOwn = !spec?.hostNetwork && status?.phase !== "Succeeded" && status?.phase !== "Failed";
-  return hasOwn ? (status?.podIPs ?? []).map(({ ip }) => ip) : [];
-}

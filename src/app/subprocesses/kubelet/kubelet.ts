@@ -31,6 +31,7 @@ import type { NodeTls } from "../protocol.ts";
 import { sharedImages } from "./images.ts";
 import { metricsComponentsOf, readCertificateMetrics, fetchAgentMetrics } from "./metrics.ts";
 import { allNamespaces, allNodes, networkPolicies } from "./network.ts";
+import { listedAddressesOf } from "./pod-addresses.ts";
 import { kubeletAddressResolver } from "./reach-kubelet.ts";
 import { isSmallCluster } from "./small-cluster.ts";
 import { containerRuntime } from "./runtime.ts";
@@ -163,6 +164,11 @@ export const kubelet = defineComponent({
       admitToNetwork: runtime.network && admitToNetwork,
       cni: runtime.cni?.monitor,
     });
+    runtime.network?.followListedAddresses(() =>
+      instance
+        .pods()
+        .flatMap((pod) => listedAddressesOf(pod).map((address) => ({ address, namespace: pod.metadata.namespace }))),
+    );
     await using stack = new AsyncDisposableStack();
     const server = await serveKubelet({
       world,

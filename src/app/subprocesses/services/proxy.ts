@@ -5,7 +5,7 @@ import { untilAborted } from "#lib/base/index.ts";
 import { startAnnouncer } from "#node/announcer/index.ts";
 import { isOffLink, neighborDeviceFor, openNeighborDevice } from "#node/announcer/io.ts";
 import { podNetworkPorts } from "#node/network/index.ts";
-import { listenersOf } from "#node/network/io.ts";
+import { listenersOf, readHostPorts } from "#node/network/io.ts";
 import { withCache } from "#node/offline-mode/index.ts";
 import { ConnectionMeter, createProxy, type ProxyOptions, TrafficReporter } from "#node/proxy/index.ts";
 import { createDataplanes, HealthCheckPorts, NftPacketCounters, raiseConntrackSettings } from "#node/proxy/io.ts";
@@ -80,7 +80,11 @@ export const serviceProxy = defineComponent({
       nodeName,
       dataplanes,
       // In userspace mode, the proxy binds the ports itself and notices conflicts that way.
-      listenersOf: mode === "userspace" ? undefined : listenersOf,
+      // The controller also withholds host ports in the Service's status, but a tenant can make that write fail.
+      listenersOf:
+        mode === "userspace"
+          ? undefined
+          : (protocol) => [...listenersOf(protocol), ...readHostPorts(paths.network, protocol)],
       // If this node's DNS is disabled, the address may belong to the Service of another DNS server.
       servedAddresses: config.disabled.has("dns") ? [] : [config.dnsAddress],
       healthChecks: new HealthCheckPorts(world.log),
