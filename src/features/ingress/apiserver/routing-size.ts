@@ -7,8 +7,8 @@ import {
   routesPerNamespaceMax,
 } from "../api/routing/index.ts";
 
-/** Every node watches each referenced Secret and ConfigMap. */
-const tenantLimits = { routes: 10_000, references: 1_500 };
+/** Every node watches each referenced Secret and ConfigMap, and a wildcard is a candidate in other hosts' handshakes. */
+const tenantLimits = { routes: 10_000, references: 1_500, wildcards: 500 };
 
 export interface RoutingChange {
   readonly namespace: string;
@@ -39,14 +39,26 @@ export async function findSizeRefusal({
     return `${tooMany(tenantLimits.routes)}; ${remedy}`;
   if (growsBeyond(tenantLimits.references, references) && (await isByTenant()))
     return `the namespace's routes would refer to more than ${tenantLimits.references} Secrets and ConfigMaps; ${remedy}`;
+  if (growsBeyond(tenantLimits.wildcards, (objects) => countTlsWildcards(objects, namespace)) && (await isByTenant()))
+    return `the namespace would list more than ${tenantLimits.wildcards} wildcard certificates; ${remedy}`;
   return undefined;
 }
 
+function countTlsWildcards({ ingresses, gateways }: RoutingObjects, namespace: string): number {
+  const ofIngresses = [...ingresses].flatMap(({ spec }) => spec?.tls ?? []).flatMap(({ hosts = [] }) => hosts);
+  const ofGateways = listenersIn(gateways, namespace).flatMap(({ hostname = "*", tls }) =>
+    (tls?.certificateRefs ?? []).map(() => hostname),
+  );
+  return [...ofIngresses, ...ofGateways].filter((host) => host.startsWith("*")).length;
+}
+
+const listenersIn = (gateways: RoutingObjects["gateways"], namespace: string) =>
+  [...gateways].filter(({ metadata }) => metadata.namespace === namespace).flatMap(({ spec }) => spec.listeners);
+
 function countReferences({ ingresses, gateways }: RoutingObjects, namespace: string): number {
   const ofIngresses = [...ingresses].flatMap(ingressDataReferencesOf).map(formatDataReference);
-  const ofGateways = [...gateways]
-    .filter(({ metadata }) => metadata.namespace === namespace)
-    .flatMap(({ spec }) => spec.listeners.flatMap(({ tls }) => tls?.certificateRefs ?? []))
+  const ofGateways = listenersIn(gateways, namespace)
+    .flatMap(({ tls }) => tls?.certificateRefs ?? [])
     .map(({ name }) => formatDataReference({ kind: "Secret", namespace, name }));
   return new Set([...ofIngresses, ...ofGateways]).size;
 }

@@ -37,8 +37,8 @@ const countOfIngress = memoizeByObject((ingress: Ingress): number => {
   const aliasCount = annotationsOfIngress(ingress).aliases.length;
   const pathCount = rules.reduce((sum, { http }) => sum + (http?.paths.length ?? 0) + (defaultBackend ? 1 : 0), 0);
   // A `tls` entry without hosts covers all of them.
-  const hostlessCount = tls.filter(({ hosts }) => !hosts?.length).length;
-  return Math.max(1, pathCount) * (1 + aliasCount) + hostlessCount * (rules.length + aliasCount);
+  const tlsHostCount = tls.reduce((sum, { hosts }) => sum + (hosts?.length || rules.length + aliasCount), 0);
+  return Math.max(1, pathCount) * (1 + aliasCount) + tlsHostCount;
 });
 
 function countOfRoute(route: GatewayRoute, gateways: ReadonlyMap<string, Gateway>): number {

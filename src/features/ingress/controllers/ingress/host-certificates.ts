@@ -217,7 +217,7 @@ function isNeeded(certificate: RouteCertificate, issuer: RecordedIssuer, input: 
   }
   const made = metadata.annotations ?? {};
   if (made[certificateAnnotations.issuer] === undefined) return false;
-  const isComplete = hosts.every((host) => made[certificateAnnotations.hosts]?.split(",").includes(host));
+  const isComplete = new Set(hosts).isSubsetOf(new Set(made[certificateAnnotations.hosts]?.split(",")));
   const renewAtMs =
     Date.parse(made[certificateAnnotations.renewAt] ?? "") ||
     Date.parse(made[certificateAnnotations.notAfter] ?? "") - renewBeforeMs;
