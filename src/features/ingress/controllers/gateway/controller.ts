@@ -156,18 +156,23 @@ export const gatewayController: ControllerDescriptor<RoutingOptions> = {
           }),
         );
         if (balancers.includes(false)) return { requeueAfterMs: staleCacheRequeueMs };
-        await writeAll(judged, (each) => {
-          const next = gatewayStatusOf(each, { now, addresses: addresses.of(each.gateway) ?? shared });
-          return report(gatewayResources.gateways, each.gateway, next);
-        });
-        const changedRoutes = plan.routes.filter((each) => !reportedRoutes.has(each));
-        await writeAll(changedRoutes, async (each) => {
-          await report<GatewayRoute>(routeResources[each.kind], each.route, routeStatusOf(each, now));
-          reportedRoutes.add(each);
-        });
-        await writeAll(plan.policies, (each) =>
-          report(gatewayResources.tlsPolicies, each.policy, policyStatusOf(each, now)),
-        );
+        const writes = [
+          ...judged.map((each) => () => {
+            const next = gatewayStatusOf(each, { now, addresses: addresses.of(each.gateway) ?? shared });
+            return report(gatewayResources.gateways, each.gateway, next);
+          }),
+          ...plan.routes
+            .filter((each) => !reportedRoutes.has(each))
+            .map((each) => async () => {
+              await report<GatewayRoute>(routeResources[each.kind], each.route, routeStatusOf(each, now));
+              reportedRoutes.add(each);
+            }),
+          ...plan.policies.map(
+            (each) => () => report(gatewayResources.tlsPolicies, each.policy, policyStatusOf(each, now)),
+          ),
+        ];
+        // One list, so that a status that cannot be written does not hold back those of the other kinds.
+        await writeAll(writes, (write) => write());
         return balancers.includes("refused") ? { requeueAfterMs: refusedServiceRetryMs } : undefined;
       },
     };
