@@ -111,7 +111,18 @@ test("an older Gateway cannot take a shared port by changing its protocol", asyn
 
   const change = (protocol: string) => api.call("PATCH", `${gateways}/a`, { spec: specOf(8443, protocol) }, mergePatch);
   expect((await change("HTTP")).text).toContain("another namespace uses port 8443 for HTTPS");
-  expect((await change("HTTPS")).code).toBe(200);
+  const changed = await change("HTTPS");
+  expect(changed.code).toBe(200);
+
+  // A tenant can create the Service that gives a Gateway its own address, and delete it after the change.
+  const annotations = { "kubun.dev/store-quota": "25%" };
+  await api.call("PATCH", "/api/v1/namespaces/default", { metadata: { annotations } }, mergePatch);
+  const owner = { apiVersion: common.apiVersion, kind: "Gateway", name: "a", uid: changed.body.metadata.uid };
+  await api.call("POST", "/api/v1/namespaces/default/services", {
+    metadata: { name: "gateway-a", ownerReferences: [{ ...owner, controller: true }] },
+    spec: { ports: [{ port: 8443 }] },
+  });
+  expect((await change("HTTP")).text).toContain("another namespace uses port 8443 for HTTPS");
 });
 
 test("a tenant needs an administrator for a wildcard, for very many hosts, and for a host beside a catch-all", async () => {
@@ -200,6 +211,12 @@ test("a tenant's small objects cannot expand to very many routes or watched Secr
   expect(await create(gateways, "Gateway", "later", { spec: { ...gateway(), listeners: many } }, tenant)).toContain(
     "more than 10000 routes",
   );
+
+  const withTls = (hosts: string[]) => ({ spec: { ...spec, tls: [{ secretName: "s", hosts }] } });
+  const wildcards = withTls(count(501, () => "*.example.test"));
+  expect(await create(ingresses, "Ingress", "tls", wildcards, tenant)).toContain("more than 500 wildcard");
+  const exact = withTls(count(10_001, () => "own.test"));
+  expect(await create(ingresses, "Ingress", "tls", exact, tenant)).toContain("more than 10000 routes");
 
   const outcomes = await Array.fromAsync(
     count(8, (id) => ({ id, tls: count(200, (index) => ({ secretName: `s${id}-${index}` })) })),

@@ -193,7 +193,8 @@ export function ingressHosts({ get, list, allows, webPorts = [80, 443] }: Plugin
     if (definition.plural !== "gateways" || old === undefined) return;
     const onSharedPorts = onPorts(proxySettingsOf(byName(networking, "ingressclasses")).gatewayPorts);
     const others = (all("gateways") as readonly Gateway[]).filter(({ metadata }) => metadata.namespace !== namespace);
-    const { listeners } = onSharedPorts(object as Gateway).spec;
+    // A tenant can delete its Gateway's own Service at any time.
+    const { listeners } = (hasProfile(namespace) ? (object as Gateway) : onSharedPorts(object as Gateway)).spec;
     const rival = others
       .map(onSharedPorts)
       .flatMap(acceptedListenersOf)
