@@ -148,6 +148,20 @@ test("a tenant needs an administrator for a wildcard, for very many hosts, and f
   expect(await add(undefined)).toContain("an administrator");
   expect(await add(...Array.from({ length: 1000 }, (_, index) => `h${index}.test`))).toContain("1000 hosts");
 
+  // An administrator's deployment or class alias may put such an Ingress into service.
+  const addParked = async (spec: object, annotations = {}) => {
+    const parked = { metadata: { generateName: "x", annotations }, spec: { ...spec, ingressClassName: "parked" } };
+    return (await post(ingresses, parked, { "impersonate-user": "tenant" })).body.message ?? "done";
+  };
+  const rules = [
+    { host: "parked.test", http: { paths: [{ path: "/", pathType: "Prefix", backend: ingress("").defaultBackend }] } },
+  ];
+  expect(await addParked({ rules })).toBe("done");
+  expect(await addParked({ rules }, { "nginx.ingress.kubernetes.io/server-alias": "*.a.test" })).toContain(
+    "an administrator",
+  );
+  expect(await addParked({ defaultBackend: ingress("").defaultBackend })).toContain("an administrator");
+
   // The Gateway may appear, or lose its own Service, without a request that admission could refuse.
   for (const each of gatewayDefinitions()) await createCrd(cluster, each);
   const addUnattached = async (hostnames?: string[]) => {

@@ -27,6 +27,7 @@ import {
   type HostnameUsageInput,
   ingressHostnameUsages,
   allRouteHostnameUsages,
+  isManagedIngress,
   managedIngresses,
   portProtocolOf,
   proxySettingsOf,
@@ -118,11 +119,11 @@ export function ingressHosts({ get, list, allows, webPorts = [80, 443] }: Plugin
         const others = stored.filter(({ metadata }) => metadata.name !== name || metadata.namespace !== namespace);
         return own ? [...others, own] : others;
       };
+      const ingresses = of("ingresses") as readonly Ingress[];
       return {
-        ingresses: managedIngresses(
-          { list: () => of("ingresses") as readonly Ingress[] },
-          byName(networking, "ingressclasses"),
-        ),
+        ingresses: hasProfile(namespace)
+          ? ingresses
+          : managedIngresses({ list: () => ingresses }, byName(networking, "ingressclasses")),
         gateways: of("gateways") as readonly Gateway[],
         routes: (["httproutes", "grpcroutes", "tlsroutes"] as const).flatMap(of) as GatewayRoute[],
       };
@@ -175,15 +176,26 @@ export function ingressHosts({ get, list, allows, webPorts = [80, 443] }: Plugin
     return rival && `the namespace ${rival.namespace} serves ${host} with a route without a host; ${remedy}`;
   }
 
-  /** A tenant controls when its own Gateway serves a route, so such a route is checked as if it were served. */
-  async function checkRouteOfOwnGateway({ definition, name, namespace, object, old, user }: AdmissionRequest) {
-    if (!definition.plural.endsWith("routes") || !hasProfile(namespace)) return;
-    const before = hostsOnOwnGateway(old as GatewayRoute | undefined, namespace);
-    const hosts = hostsOnOwnGateway(object as GatewayRoute, namespace).filter((host) => !before.includes(host));
+  /**
+   * Checks a tenant's object as if it were served, where that can begin without a write of the tenant. The tenant
+   * controls its own Gateway, and an administrator's deployment or class alias can put an Ingress into service.
+   */
+  async function checkAsIfServed({ definition, name, namespace, object, old, user }: AdmissionRequest) {
+    if (definition.plural === "gateways" || !hasProfile(namespace)) return;
+    const isIngress = definition.plural === "ingresses";
+    if (isIngress && isManagedIngress(object as Ingress, byName(networking, "ingressclasses"))) return;
+    const hostsOf = (each: KubeObject | undefined): readonly string[] => {
+      if (!isIngress) return hostsOnOwnGateway(each as GatewayRoute | undefined, namespace);
+      return each ? ingressHostnameUsages(each as Ingress).map(({ host }) => host) : [];
+    };
+    const before = new Set(hostsOf(old));
+    // Another path without a host takes other requests.
+    if (isIngress && !equalJson(specOf(old), specOf(object))) before.delete("");
+    const hosts = hostsOf(object).filter((host) => !before.has(host));
     if (hosts.length === 0 || (await allows(user, createHostClaims))) return;
     const added = hosts.map((host) => ({ host, namespace, since: "" }));
     const refusal = hosts.includes("")
-      ? "a route without hostnames could get other applications' requests; set spec.hostnames, or ask an administrator to apply this object"
+      ? "a route without hostnames could get other applications' requests; give it hosts, or ask an administrator to apply this object"
       : tenantRefusalOf(namespace, added, new HostOwners(allClaims(), []));
     if (refusal) throw forbidden(resourceName(definition), name, refusal);
   }
@@ -212,7 +224,7 @@ export function ingressHosts({ get, list, allows, webPorts = [80, 443] }: Plugin
     async validate(request) {
       await checkSize(request);
       await checkCatchAll(request);
-      await checkRouteOfOwnGateway(request);
+      await checkAsIfServed(request);
       checkSharedPorts(request);
       const { operation, definition, name, namespace, object, old, user, warn } = request;
       const plural = definition.plural as Guarded;
