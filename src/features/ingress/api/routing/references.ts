@@ -1,6 +1,6 @@
 /** Lists and validates the Secrets and ConfigMaps that routes reference. Pure. */
 import type { ConfigMap, Secret } from "#api/types/core.v1.ts";
-import { headerLines } from "./annotations/values.ts";
+import { headerLines, headersMax } from "./annotations/values.ts";
 import type { BackendTls, DataReference, HeaderChange, Route } from "./route.ts";
 
 /** The decoded entries of a Secret or a ConfigMap. */
@@ -49,7 +49,10 @@ export function validateReferencedData(use: DataReference["use"], data: DecodedD
     case "authority":
       return data["ca.crt"]?.includes("-----BEGIN CERTIFICATE-----") ? undefined : "it has no ca.crt in PEM";
     case "headers": {
-      const [name] = Object.entries(data).find(([key, value]) => !isHeader(key, value.trim())) ?? [];
+      const entries = Object.entries(data);
+      if (entries.length > headersMax.count || entries.flat().join("").length > headersMax.length)
+        return `it has more than ${headersMax.text}`;
+      const [name] = entries.find(([key, value]) => !isHeader(key, value.trim())) ?? [];
       return name && `${name} is not a valid header`;
     }
     case "requestHeaders":

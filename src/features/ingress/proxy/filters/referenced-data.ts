@@ -63,7 +63,7 @@ interface Followed {
 
 /** Each is a request, and the watches of the routes themselves need requests too. Further objects count as missing. */
 const watchesMax = 20_000;
-/** Approximate size of a TLS context with a key and a chain. */
+/** Approximate size of a TLS context, without its certificates. */
 const contextBytes = 16 * 1024;
 
 export class ReferencedData {
@@ -71,11 +71,11 @@ export class ReferencedData {
   /** Keyed by `formatDataReference`. */
   readonly #followed = new Map<string, Followed>();
   /** Keyed by version IDs. The context is undefined if the data is invalid. */
-  readonly #contexts = new Cache<string, { readonly context: TlsContext | undefined }>({
+  readonly #contexts = new Cache<string, { readonly context: TlsContext | undefined; readonly bytes: number }>({
     name: "tls-contexts",
     bytesMax: 32 * 1024 * 1024,
     ageMs: 3_600_000,
-    bytesOf: () => contextBytes,
+    bytesOf: ({ bytes }) => bytes,
   });
   #lastId = 0;
 
@@ -163,11 +163,13 @@ export class ReferencedData {
       const pair = own
         ? { cert: own.data["tls.crt"], key: own.data["tls.key"] }
         : (certificate as TlsMaterial | undefined);
+      const material = { ...pair, ca: joined("ca.crt"), crl: joined("ca.crl") };
+      const bytes = Object.values(material).reduce((sum, each) => sum + (each?.length ?? 0), contextBytes);
       try {
-        return { context: this.#options.loadTlsContext({ ...pair, ca: joined("ca.crt"), crl: joined("ca.crl") }) };
+        return { context: this.#options.loadTlsContext(material), bytes };
       } catch {
         // Ignore the error. The controllers read the same objects and report it to the route's owner.
-        return { context: undefined };
+        return { context: undefined, bytes: contextBytes };
       }
     }).context;
   }

@@ -43,9 +43,7 @@ function readForwardAuth(given: AnnotationReader): ForwardAuth | undefined {
     signIn: signIn && withReturnParameter(signIn, parameter ?? "rd"),
     returnTo: given.nginx("auth-request-redirect", values.urlOrPath) ?? parseTemplate("$request_uri")!,
     requestHeadersFrom: given.reference("auth-proxy-set-headers", "ConfigMap", "headers"),
-    responseHeaders: (given.nginx("auth-response-headers", values.listOf(values.token)) ?? []).map((name) =>
-      name.toLowerCase(),
-    ),
+    responseHeaders: (given.nginx("auth-response-headers", values.headerNames) ?? []).map((name) => name.toLowerCase()),
     alwaysSetsCookies: given.nginx("auth-always-set-cookie", values.flag) ?? false,
   };
 }

@@ -115,10 +115,22 @@ export const hsts: ValueType<string> = {
   },
 };
 
+/** The proxy that all namespaces share copies a route's headers for every request. */
+export const headersMax = { count: 100, length: 32 * 1024, text: "100 headers with 32 KiB in all" };
+
+export const headerNames: ValueType<readonly string[]> = {
+  expected: `at most ${headersMax.count} header names, separated by commas`,
+  parse(text) {
+    const names = listOf(token).parse(text);
+    return names && names.length <= headersMax.count ? names : undefined;
+  },
+};
+
 /** An empty value removes the header. */
 export const headerLines: ValueType<HeaderChange> = {
-  expected: 'lines such as "X-Frame-Options: DENY", for headers other than Host and those of the connection',
+  expected: `lines such as "X-Frame-Options: DENY", for at most ${headersMax.text}, other than Host and those of the connection`,
   parse(lines) {
+    if (lines.length > headersMax.length || lines.split("\n").length > headersMax.count) return undefined;
     const headers = lines.split("\n").map((line) => {
       const [, name = "", value = ""] = /^([\w-]+):([\t -~]*)$/.exec(line) ?? [];
       return { name: name.toLowerCase(), value: value.trim() };
