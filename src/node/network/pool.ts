@@ -190,12 +190,15 @@ export function readDnsClient(networkDirectory: string, address: string): Partia
   }
 }
 
-/** Returns the host ports that this node's pods have on other addresses than loopback. Another process may call this. */
-export function readHostPorts(networkDirectory: string, protocol: HostPort["protocol"]) {
+function readRecords(networkDirectory: string): readonly Partial<IpReservation>[] {
   const directory = poolDirectoryOf(networkDirectory);
   const addresses = existsSync(directory) ? readdirSync(directory).filter(isIp) : [];
-  return addresses.flatMap((address) => {
-    const { namespace, portMappings = [] } = readDnsClient(networkDirectory, address);
+  return addresses.map((address) => readDnsClient(networkDirectory, address));
+}
+
+/** Returns the host ports that this node's pods have on other addresses than loopback. Another process may call this. */
+export function readHostPorts(networkDirectory: string, protocol: HostPort["protocol"]) {
+  return readRecords(networkDirectory).flatMap(({ namespace, portMappings = [] }) => {
     if (namespace === undefined) return [];
     return portMappings
       .filter((each) => each.protocol === protocol && !isLoopbackIp(each.hostIp))
@@ -205,7 +208,7 @@ export function readHostPorts(networkDirectory: string, protocol: HostPort["prot
 
 /**
  * Tells `readDnsClient` about a pod whose address a CNI plugin has assigned. Call it for every such pod: a record
- * outlives its pod, until the next pod with that address replaces it.
+ * stays until `forgetDnsClient` removes it, or the next pod with that address replaces it.
  */
 export function recordDnsClient(
   networkDirectory: string,
@@ -225,6 +228,11 @@ export function recordDnsClient(
   };
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   writeFileSync(join(directory, address), encode(reservation));
+}
+
+export function forgetDnsClient(networkDirectory: string, sandboxId: string): void {
+  for (const { addresses } of readRecords(networkDirectory).filter((each) => each.sandboxId === sandboxId))
+    rmSync(join(poolDirectoryOf(networkDirectory), addresses![0]!), { force: true });
 }
 
 const encode = (reservation: IpReservation): string =>

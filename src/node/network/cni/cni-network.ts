@@ -14,7 +14,7 @@ import {
 import { removeTreeSync } from "#lib/linux/io.ts";
 import { redirectDockerDns } from "../docker-dns.ts";
 import { ownerIdOf } from "../network.ts";
-import { recordDnsClient } from "../pool.ts";
+import { forgetDnsClient, recordDnsClient } from "../pool.ts";
 import type { AttachRequest, PodNetwork } from "../types.ts";
 import { type CniAttachment, CniAttachments } from "./attachments.ts";
 import type { ConfigList, PluginConfig } from "./config-list.ts";
@@ -235,7 +235,8 @@ export class CniNetwork implements PodNetwork {
   }
 
   async #release(sandboxId: string): Promise<void> {
-    await this.#builtIn?.detach(sandboxId);
+    if (this.#builtIn) await this.#builtIn.detach(sandboxId);
+    else forgetDnsClient(this.#options.directory, sandboxId);
     this.#namespaces.remove(sandboxId);
   }
 
