@@ -241,7 +241,7 @@ describe.skipIf(cannotRun(skipReason))("everyday commands", () => {
   });
 
   test("check runs node diagnostics, and the support bundle contains no secrets", async () => {
-    const planted = (name: string) => `planted-${name}-7f3a`;
+    const planted = (name: string) => `planted-${name}-7z3q`;
     const container = {
       name: "c",
       image: busyboxImage,
@@ -269,7 +269,7 @@ describe.skipIf(cannotRun(skipReason))("everyday commands", () => {
     const read = async (...names: string[]) => (await run(["tar", "-xzOf", archive, "--wildcards", ...names])).stdout;
     const all = await read();
     const keyParts = [/client-key-data: (.{100})/.exec(keys[0]!)![1]!, keys[1]!.split("\n")[2]!];
-    const secrets = ["-7f3a", btoa(planted("secret")), "made-42-inside", ...tokens, ...keyParts];
+    const secrets = ["-7z3q", btoa(planted("secret")), "made-42-inside", ...tokens, ...keyParts];
     expect(secrets.filter((secret) => all.includes(secret))).toEqual([]);
     expect(
       ["a line that stays", "apiserver_request_total", '"PodFailed"'].filter((text) => !all.includes(text)),
