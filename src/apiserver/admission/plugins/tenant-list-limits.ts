@@ -71,8 +71,11 @@ export function tenantListLimits(context: PluginContext): AdmissionPlugin {
 function findLongList({ object, old, user }: AdmissionRequest): string | undefined {
   // A controller copies a template that was checked, or that an administrator applied.
   if (user.username.startsWith("system:serviceaccount:kube-system:")) return undefined;
-  for (const [field, count] of countEntries(object)) {
-    if (count <= entriesMaxOf(field) || count <= (countEntries(old).get(field) ?? 0)) continue;
+  const long = [...countEntries(object)].filter(([field, count]) => count > entriesMaxOf(field));
+  if (long.length === 0) return undefined;
+  const before = countEntries(old);
+  for (const [field, count] of long) {
+    if (count <= (before.get(field) ?? 0)) continue;
     return `${field} has ${count} entries in all, and a namespace with users allows ${entriesMaxOf(field)}; ask an administrator to apply this object`;
   }
   return undefined;
