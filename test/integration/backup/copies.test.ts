@@ -5,7 +5,6 @@ import {
   backups,
   backupSchedules,
   isBackupFinished,
-  newestBackupOf,
   latestVolumeCopies,
   backupStateOf,
 } from "#features/backup/api/index.ts";
@@ -148,17 +147,6 @@ test.each([directory, bucket])(
     expect(await states()).toEqual(["Completed"]);
   },
 );
-
-test("newestBackupOf prefers a readable backup to a newer unreadable backup", async () => {
-  const older = await cluster.backUp(directory);
-  await cluster.backUp(bucket);
-  cluster.unreachable.add(bucket);
-  await cluster.until(
-    "the older backup is chosen",
-    async () => newestBackupOf(await cluster.listBackups(), ["db"])!.metadata.name === older.metadata.name,
-    30_000,
-  );
-});
 
 test("missing data files trigger a repository verification", async () => {
   const name = (await cluster.backUp(directory)).metadata.name;

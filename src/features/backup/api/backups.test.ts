@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { backedUp, backupOf, copiesOn, livePod, liveVolume } from "#test/support/backup-objects.ts";
 import { namespacedMeta } from "#test/support/live-objects.ts";
 import * as api from "./backups.ts";
-import type { Backup, BackupStatus } from "./index.ts";
+import type { Backup } from "./index.ts";
 import { planVolumeRestore } from "./volume-restore.ts";
 
 const parts = { state: copiesOn("state", "m2", "m3"), volumes: [backedUp("db"), backedUp("wiki")] };
@@ -79,26 +79,6 @@ test("only a usable backup after a loss makes up for it", () => {
       ]),
     ),
   ).toEqual(["b2"]);
-});
-
-test.each<[string, Partial<BackupStatus>, string]>([
-  ["has one copy left", { lostCopies: copiesOn("wiki", "m2") }, "b2"],
-  ["has more volumes", { volumes: [backedUp("other"), ...parts.volumes] }, "b2"],
-  [
-    "has one readable copy",
-    { uncheckedRepositories: [...repositories("m1", "m2"), ...repositories("m4", "m3")] },
-    "b2",
-  ],
-  ["has lost a volume", { lostCopies: copiesOn("wiki", "m2", "m3") }, "b1"],
-  [
-    "cannot read a volume's last copy",
-    { lostCopies: copiesOn("wiki", "m2"), uncheckedRepositories: repositories("m1", "m4", "m3") },
-    "b1",
-  ],
-])("chooses the backup for a group of volumes if the newest %s", (_, status, name) => {
-  expect(
-    api.newestBackupOf([backupOf(1, parts), backupOf(2, { ...parts, ...status })], ["db", "wiki"])?.metadata.name,
-  ).toBe(name);
 });
 
 test("a name that is taken gets the next free suffix", () => {

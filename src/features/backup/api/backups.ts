@@ -205,23 +205,6 @@ export function latestVolumeCopies(all: Iterable<Backup>): ReadonlyMap<string, V
   return copies;
 }
 
-/** Returns the newest backup that contains all of these volumes, preferring backups whose target is reachable. */
-export function newestBackupOf(all: Iterable<Backup>, volumeNames: readonly string[]): Backup | undefined {
-  const volumesIn = (backup: Backup) => restorableVolumes(backup).filter(({ name }) => volumeNames.includes(name));
-  const isReadable = (backup: Backup): boolean => {
-    const { uncheckedRepositories: failing = [] } = backup.status!;
-    return volumesIn(backup).every(({ node, copies }) =>
-      copies.some(
-        (copy) =>
-          !isBackupCopyLost(backup, copy) &&
-          !failing.some(({ location, name }) => location === copy.location && name === node),
-      ),
-    );
-  };
-  const complete = finishedBackups(all).filter((backup) => volumesIn(backup).length === volumeNames.length);
-  return complete.find(isReadable) ?? complete[0];
-}
-
 /** Returns the command that the error of a Restore suggests if its data is damaged. */
 export const partialRestoreCommandIn = (error = ""): string | undefined =>
   /^the backup is damaged; to restore its readable files, run "(.+? --partial)"/.exec(error)?.[1];
