@@ -294,6 +294,16 @@ export const componentProblemDefinitions = {
     remedy:
       'Free up space on the disk, delete files in the volumes, or move one to another node with "agent volume move CLAIM".',
   },
+  VolumePoolNotMounted: {
+    severity: "critical",
+    what: "The pool of replicated volumes on node {name} cannot be mounted, so their pods and standby copies wait.",
+    remedy: "Fix the cause given in the message. The node retries automatically.",
+  },
+  VolumeCopyNotDeleted: {
+    severity: "warning",
+    what: "Node {name} cannot delete a copy of a replicated volume that is no longer needed, so it still takes up space.",
+    remedy: "Fix the cause given in the message. The node retries automatically.",
+  },
   VolumeReplaced: {
     severity: "critical",
     what: "A directory on node {name} was moved or replaced while a container had it mounted, so the path does not lead to the container's files.",

@@ -167,6 +167,14 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     remedy:
       '디스크 공간을 확보하거나, 볼륨의 파일을 삭제하거나, "agent volume move CLAIM" 명령으로 볼륨을 다른 노드로 옮기세요.',
   },
+  VolumePoolNotMounted: {
+    what: "{name} 노드의 복제 볼륨 풀을 마운트할 수 없어, 해당 볼륨의 파드와 대기 사본이 기다리고 있습니다.",
+    remedy: "메시지에 나온 원인을 해결하세요. 노드가 자동으로 다시 시도합니다.",
+  },
+  VolumeCopyNotDeleted: {
+    what: "{name} 노드가 더 이상 필요 없는 복제 볼륨 사본을 삭제할 수 없어, 사본이 계속 공간을 차지합니다.",
+    remedy: "메시지에 나온 원인을 해결하세요. 노드가 자동으로 다시 시도합니다.",
+  },
   VolumeReplaced: {
     what: "{name} 노드에서 컨테이너가 마운트한 디렉터리가 이동되거나 교체되어, 해당 경로가 컨테이너의 파일을 가리키지 않습니다.",
     remedy:

@@ -1,7 +1,8 @@
 /** The kubelet's part of replication. The leader starts each step; the kubelet only cleans up on its own. */
 import { undefinedIfNotFound } from "#api/client/index.ts";
 import { replicatedVolumesFeature } from "#api/index.ts";
-import { type Cancel, repeat } from "#lib/base/index.ts";
+import type { ComponentProblem } from "#api/problems/index.ts";
+import { type Cancel, errorMessage, repeat } from "#lib/base/index.ts";
 import { formatLabels, Registry } from "#lib/metrics/index.ts";
 import type { KubeletExtension, KubeletExtensionContext } from "#node/kubelet/public.ts";
 import {
@@ -27,26 +28,26 @@ export function replicationExtension(host: ReplicationHost): KubeletExtension {
   const active = new Set<string>();
   /** The paths that looked unused in the last collection. A VolumeReplication may be absent only for a moment. */
   let unused = new Set<string>();
+  let problems: readonly ComponentProblem[] = [];
   const touch = <Request extends { readonly name: string }>(request: Request): Request => {
     active.add(request.name);
     return request;
   };
 
   /** Deletes the snapshots and copies that no VolumeReplication needs. */
-  async function collect({ world, client, nodeName, started }: KubeletExtensionContext): Promise<void> {
+  async function collect({ client, nodeName, started }: KubeletExtensionContext): Promise<void> {
     await started;
     const suspects = unused;
     unused = new Set();
+    const failures: string[] = [];
     async function removeFrom(role: Primary | Standby, isUnused: (of: VolumeReplication | undefined) => boolean) {
-      for (const name of (await role.tree.names()).filter((each) => !active.has(each))) {
-        try {
-          const replication = await undefinedIfNotFound(client.get(volumeReplications, { name }));
-          if (!isUnused(replication) || active.has(name)) continue;
-          if (suspects.has(role.tree.pathOf(name))) await role.remove(name);
-          unused.add(role.tree.pathOf(name));
-        } catch (error) {
-          world.log.warn("failed to delete an unused volume copy", { name, error });
-        }
+      for (const name of (await role.names()).filter((each) => !active.has(each))) {
+        const replication = await undefinedIfNotFound(client.get(volumeReplications, { name }));
+        if (!isUnused(replication) || active.has(name)) continue;
+        const path = role.tree.pathOf(name);
+        unused.add(path);
+        if (suspects.has(path))
+          await role.remove(name).catch((error: unknown) => failures.push(`${path}: ${errorMessage(error)}`));
       }
     }
     await removeFrom(primary, (of) => of?.status?.standby === undefined);
@@ -56,10 +57,12 @@ export function replicationExtension(host: ReplicationHost): KubeletExtension {
       (of) => of === undefined || (of.status?.phase === "Current" && of.status.standby !== nodeName),
     );
     active.clear();
+    problems = failures.slice(0, 1).map((detail) => ({ code: "VolumeCopyNotDeleted", detail }));
   }
 
   return {
     declaredFeatures: () => (host.hasBtrfs() ? [replicatedVolumesFeature] : []),
+    problems: () => problems,
     start(kubelet) {
       const { clock, log } = kubelet.world;
       primary = new Primary(kubelet, host);

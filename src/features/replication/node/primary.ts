@@ -32,6 +32,11 @@ export class Primary {
     this.tree = new SnapshotTree(kubelet, host, "sent");
   }
 
+  /** Returns the replications of which this node has snapshots. */
+  names(): Promise<readonly string[]> {
+    return this.tree.names();
+  }
+
   capture({ name, standby, sets, parents }: CaptureRequest, signal: AbortSignal): Promise<VolumeSnapshot[]> {
     return this.#locks.run(name, async () => {
       await this.#kubelet.pool.open();

@@ -64,6 +64,11 @@ export class Standby {
     this.tree = new SnapshotTree(kubelet, host, "received");
   }
 
+  /** Returns the replications of which this node has a copy, or has tried to get one. */
+  async names(): Promise<readonly string[]> {
+    return [...new Set([...(await this.tree.names()), ...this.#syncs.keys()])];
+  }
+
   /** Returns the age of each copy that was confirmed since this kubelet started. */
   *ages(): Iterable<readonly [name: string, ageMs: number]> {
     for (const [name, { capturedMs }] of this.#confirmed) yield [name, this.#nowMs() - capturedMs];

@@ -32,6 +32,7 @@ export class VolumePool {
   readonly #turn = new Semaphore(1);
   #hasImage = false;
   #isStopped = false;
+  #mountFailure: string | undefined;
   #failure: { readonly detail: string; readonly retryAtMs: number } | undefined;
 
   constructor(options: VolumePoolOptions) {
@@ -40,6 +41,7 @@ export class VolumePool {
   }
 
   get problems(): readonly ComponentProblem[] {
+    if (this.#mountFailure !== undefined) return [{ code: "VolumePoolNotMounted", detail: this.#mountFailure }];
     return this.#failure ? [{ code: "VolumePoolFull", detail: this.#failure.detail }] : [];
   }
 
@@ -49,6 +51,8 @@ export class VolumePool {
     return (this.#opened ??= host.storage.openPool(this.paths).then(
       (hasImage) => {
         this.#hasImage = hasImage;
+        this.#mountFailure = undefined;
+        this.#cancel?.();
         if (hasImage && !this.#isStopped) this.#cancel = repeat(world.clock, checkMs, () => this.#growFor(0));
       },
       (error: unknown) => {
@@ -69,11 +73,16 @@ export class VolumePool {
       );
   }
 
-  /** Mounts an existing pool, so that its volumes do not count as missing. Never rejects, because each use retries. */
+  /** Mounts an existing pool, so that its volumes do not count as missing. Never rejects, and retries until it succeeds. */
   async reopen(): Promise<void> {
     const { world, host, directory } = this.#options;
     if (!(await host.list(directory)).includes(basename(this.paths.image))) return;
-    await this.open().catch((error: unknown) => world.log.warn("failed to open the volume pool", { error }));
+    const mount = (): Promise<void> =>
+      this.open().catch((error: unknown) => {
+        this.#mountFailure = errorMessage(error);
+        if (!this.#isStopped) this.#cancel = world.clock.after(retryMs, () => void mount());
+      });
+    await mount();
   }
 
   stop(): void {
