@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, mock, test } from "bun:test";
 import { unreachableTaint } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointConditions, EndpointSlice } from "#api/types/discovery.v1.ts";
@@ -37,18 +37,7 @@ const steps = {
   "pod removed from another Service": ({ slices }) => slices.put(sliceOf("forged")).delete(sliceOf("forged")),
 } satisfies Record<string, Step>;
 
-test.each<[readonly (keyof typeof steps)[], boolean]>([
-  [["node lost", "pod evicted"], true],
-  [["pod evicted", "node lost"], true],
-  [["node unready", "pod removed"], true],
-  [["node deleted", "pod removed"], true],
-  [["pod removed"], false],
-  [["node unready", "pod evicted"], false],
-  [["node lost", "pod unready"], false],
-  [["node lost", "pod in another slice"], false],
-  [["node lost", "pod removed from another Service"], false],
-])("after %j, a connection through the Service is reset: %p", async (names, expected) => {
-  let isReset = false;
+async function start(resetConnections: NonNullable<Dataplane["resetConnections"]>) {
   const dataplane: Dataplane = {
     name: "nftables",
     family: "IPv4",
@@ -58,7 +47,7 @@ test.each<[readonly (keyof typeof steps)[], boolean]>([
     update: async () => {},
     destroy: async () => {},
     close: () => {},
-    resetConnections: (select) => Number((isReset ||= select(connection))),
+    resetConnections,
   };
   const world = createFakeWorld();
   const nodes = new MemoryInformer<Node>().put(nodeWith("True"));
@@ -76,10 +65,41 @@ test.each<[readonly (keyof typeof steps)[], boolean]>([
   });
   proxy.start();
   await proxy.settled();
+  return { world, nodes, slices, proxy };
+}
+
+test.each<[readonly (keyof typeof steps)[], boolean]>([
+  [["node lost", "pod evicted"], true],
+  [["pod evicted", "node lost"], true],
+  [["node unready", "pod removed"], true],
+  [["node deleted", "pod removed"], true],
+  [["pod removed"], false],
+  [["node unready", "pod evicted"], false],
+  [["node lost", "pod unready"], false],
+  [["node lost", "pod in another slice"], false],
+  [["node lost", "pod removed from another Service"], false],
+])("after %j, a connection through the Service is reset: %p", async (names, expected) => {
+  let isReset = false;
+  const { world, nodes, slices, proxy } = await start((select) => Number((isReset ||= select(connection))));
   for (const name of names) {
     steps[name]({ nodes, slices });
     await world.advance(2_000);
   }
   await proxy.stop();
   expect(isReset).toBe(expected);
+});
+
+test("a reset that fails is a problem until a retry succeeds", async () => {
+  const reset = mock((): number => {
+    throw new Error("operation not permitted");
+  });
+  const { world, nodes, slices, proxy } = await start(reset);
+  for (const name of ["node lost", "pod evicted"] as const) steps[name]({ nodes, slices });
+  await world.advance(2_000);
+  expect(proxy.problems).toMatchObject([{ code: "ServiceRulesFailed", detail: expect.stringContaining("permitted") }]);
+
+  reset.mockReturnValue(1);
+  await world.advance(15_000);
+  expect([proxy.problems, reset.mock.calls.length]).toEqual([[], 2]);
+  await proxy.stop();
 });

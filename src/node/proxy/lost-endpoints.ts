@@ -6,7 +6,7 @@
 import { isNodeReady, nodeDownTaints } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { Endpoint, EndpointSlice } from "#api/types/discovery.v1.ts";
-import { type Cancel, canonicalIp, type World } from "#lib/base/index.ts";
+import { type Cancel, canonicalIp, errorMessage, type World } from "#lib/base/index.ts";
 import type { ConntrackEntry } from "#lib/netlink/index.ts";
 import type { Dataplane } from "./dataplane.ts";
 import type { Frontend } from "./plan.ts";
@@ -21,8 +21,11 @@ export interface LostEndpointsOptions {
 
 /** Long enough for an endpoint that moves between slices to reappear. Also the minimum interval between table scans. */
 const delayMs = 500;
+const retryMs = 15_000;
 
 export class LostEndpoints {
+  /** Why the last reset has failed. It is retried. */
+  problem: string | undefined;
   readonly #options: LostEndpointsOptions;
   /** The node names of endpoints that may be lost, by Service key and address. */
   readonly #suspects = new Map<string, Map<string, string>>();
@@ -50,6 +53,18 @@ export class LostEndpoints {
   }
 
   #reset(): void {
+    this.#cancel = undefined;
+    try {
+      this.#resetConnections();
+      this.#suspects.clear();
+      this.problem = undefined;
+    } catch (error) {
+      this.problem = `failed to reset the connections to pods on a lost node: ${errorMessage(error)}`;
+      this.#cancel = this.#options.world.clock.after(retryMs, () => this.#reset());
+    }
+  }
+
+  #resetConnections(): void {
     const { world, nodeOf, slicesOf, tables } = this.#options;
     const lost = [...this.#suspects].flatMap(([serviceKey, suspects]) => {
       const listed = slicesOf(serviceKey).flatMap(({ endpoints }) => endpoints ?? []);
@@ -58,8 +73,6 @@ export class LostEndpoints {
         .filter(([address, nodeName]) => isGivenUp(byAddress.get(address) ?? [], nodeOf(nodeName)))
         .map(([address]) => ({ serviceKey, address: canonicalIp(address) }));
     });
-    this.#suspects.clear();
-    this.#cancel = undefined;
     if (lost.length === 0) return;
 
     // Anyone can list another namespace's pod in a slice, so only connections through the slice's own Service count.
@@ -69,12 +82,8 @@ export class LostEndpoints {
         (byAddress.get(connection.reply.source) ?? []).some(({ serviceKey }) =>
           table.frontendsOf(serviceKey).some((frontend) => isConnectionTo(frontend, connection)),
         );
-      try {
-        const connections = dataplane.resetConnections?.(isLost);
-        if (connections) world.log.info("reset connections to pods on a lost node", { connections });
-      } catch (error) {
-        world.log.warn("failed to reset connections to pods on a lost node", { error });
-      }
+      const connections = dataplane.resetConnections?.(isLost);
+      if (connections) world.log.info("reset connections to pods on a lost node", { connections });
     }
   }
 }

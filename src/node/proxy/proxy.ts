@@ -181,7 +181,7 @@ class ServiceProxy implements Proxy {
     const { dataplanes, healthChecks } = this.#options;
     const taken = [healthChecks, ...dataplanes].flatMap((each) => each?.takenPorts?.problems ?? []);
     const ofPorts = [...taken, ...this.#programs.problems, ...this.#budget.problems];
-    const detail = this.#loop.problem;
+    const detail = this.#loop.problem ?? this.#lostEndpoints?.problem;
     return detail === undefined ? ofPorts : [{ code: "ServiceRulesFailed", detail }, ...ofPorts];
   }
 
