@@ -24,6 +24,7 @@ export {
   deleteObject,
   undefinedIfNotFound,
   ignoreConflictOrNotFound,
+  removeFinalizer,
   writeAll,
   writeStatus,
 } from "./shared/writes.ts";

@@ -16,6 +16,7 @@ import {
   createIfAbsent,
   deleteObject,
   HeartbeatTracker,
+  removeFinalizer,
   watch,
   watchChanges,
   writeStatus,
@@ -33,6 +34,8 @@ import { isResponding, replicationPolicyOf } from "./plan.ts";
 import { Promoter } from "./promotion.ts";
 import { Replicator } from "./replicator.ts";
 
+/** Only the status says where the copy is, so a VolumeReplication outlasts its deletion while the primary is lost. */
+const finalizer = "kubun.dev/standby-protection";
 const byReplicatedNamespace = "replicated namespace";
 const byClaimUserNamespace = "claim user namespace";
 /** A message can differ in each cycle, and a cycle must not cause a write to the store. */
@@ -173,16 +176,18 @@ const volumeReplicationController: ControllerDescriptor = {
           return { requeueAfterMs: 1_000 };
         }
         await recordConstraints(group);
-        if (replication === undefined || group.members.length === 0) {
+        const primary = nodes.get(spec.nodeName);
+        const isDeleted = replication?.metadata.deletionTimestamp !== undefined;
+        if (replication === undefined || group.members.length === 0 || (isDeleted && isResponding(primary))) {
           forget(name);
-          if (replication) await deleteObject(client, volumeReplications, replication);
+          if (isDeleted) await removeFinalizer(client, volumeReplications, replication, finalizer);
+          else if (replication) await deleteObject(client, volumeReplications, replication);
           else if (group.members.length > 0)
-            await createIfAbsent(client, volumeReplications, { metadata: { name }, spec });
+            await createIfAbsent(client, volumeReplications, { metadata: { name, finalizers: [finalizer] }, spec });
           return undefined;
         }
 
         // The tracker dates a node's silence from the last change of its Lease that it has seen.
-        const primary = nodes.get(spec.nodeName);
         if (primary) heartbeats.silenceOf(primary);
         const replicator = replicators.getOrInsertComputed(name, () => new Replicator(context, name));
         const policy = replicationPolicyOf(group.members.flatMap(({ volume }) => classesOf(volume)));
