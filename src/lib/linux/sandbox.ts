@@ -31,6 +31,8 @@ export interface Sandbox {
   readonly root: string;
   readonly paths: readonly SandboxPath[];
   readonly workingDirectory: string;
+  /** If true, the process gets an empty network namespace. */
+  readonly isOffline?: boolean;
 }
 
 /** Capabilities needed to preserve file owners, modes and all extended attributes. See capabilities(7). */
@@ -49,12 +51,11 @@ const deniedCalls = `
 /**
  * Moves the calling thread into a mount namespace whose read-only root contains only the sandbox's paths. The caller
  * must be root, and must call execve(2) next, which terminates the other threads and drops the other capabilities.
- * Network access is not restricted.
  *
  * @throws SystemCallError if a step fails
  */
-export function enterSandbox({ root, paths, workingDirectory }: Sandbox): void {
-  unshare(CLONE.NEWNS);
+export function enterSandbox({ root, paths, workingDirectory, isOffline }: Sandbox): void {
+  unshare(CLONE.NEWNS | (isOffline ? CLONE.NEWNET : 0));
   mount({ source: "none", target: "/", flags: MS.REC | MS.PRIVATE });
   mount({ source: "tmpfs", target: root, type: "tmpfs", flags: MS.NOSUID | MS.NODEV, data: "mode=0755" });
   // Mount parents before their children.

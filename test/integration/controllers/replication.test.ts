@@ -67,6 +67,25 @@ describe("the standby", () => {
     expect(await statusOf()).toMatchObject({ phase: "Seeding", standby: "m3" });
   });
 
+  test("is not a cordoned node, or one that has removed its host name label", async () => {
+    await api.remove(pods, "db");
+    const matchExpressions = [{ key: "kubernetes.io/hostname", operator: "NotIn" as const, values: ["m2"] }];
+    const nodeAffinity = {
+      requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [{ matchExpressions }] },
+    };
+    await api.add(pods, podOf("db", ["data"], { spec: { affinity: { nodeAffinity } } }));
+    await api.patch(nodes, "m3", { spec: { unschedulable: true } });
+    await (await start(undefined, undefined, async () => ({ reason: "no room" }))).reconcile(name);
+    expect((await statusOf()).phase).toBe("Unprotected");
+  });
+
+  test("is not chosen while a pod's constraints are too large to check in each cycle", async () => {
+    const tolerations = Array.from({ length: 1_000 }, (_, index) => ({ key: `key-${index}`, value: "value" }));
+    await api.add(pods, podOf("large", ["data"], { spec: { tolerations } }));
+    await (await start(undefined)).reconcile(name);
+    expect(await statusOf()).toMatchObject({ phase: "Unprotected", message: expect.stringContaining("too large") });
+  });
+
   test("is not chosen while no pod has said where the data may be", async () => {
     await api.remove(pods, "db");
     await (await start(undefined)).reconcile(name);
@@ -105,6 +124,20 @@ describe("the standby", () => {
     await controller.reconcile(name);
     await until(() => capture !== undefined);
     expect(capture!.parents).toEqual(snapshots.slice(0, 1));
+  });
+
+  test("is remembered while the primary is lost, even if the VolumeReplication is deleted", async () => {
+    const controller = await start(undefined);
+    await api.client.delete(volumeReplications, { name });
+    for (let step = 0; step < 2; step++) await controller.reconcile(name);
+    await api.patch(nodes, "m1", readiness(false));
+    await api.client.delete(volumeReplications, { name });
+    await controller.reconcile(name);
+    expect(await statusOf()).toMatchObject({ phase: "Waiting", standby: "m2" });
+
+    await api.patch(nodes, "m1", readiness(true));
+    await controller.reconcile(name);
+    expect(await api.names(volumeReplications)).toEqual([]);
   });
 
   test("that was replaced takes over again if the primary is lost before the new one has a copy", async () => {

@@ -221,13 +221,23 @@ export const newVolumeDirectoryName = (
   isReplicated = isReplicatedVolume(volume),
 ): string => `${isReplicated ? replicatedPrefix : ""}${volume.spec.csi!.volumeHandle}.${unique}`;
 
+/** Callers pair many pods with many volumes, and a tenant chooses how many claims a pod has. */
+const claimNames = new WeakMap<Pod, ReadonlySet<string | undefined>>();
+
 /** Reports whether the pod is unfinished and uses the claim that the volume is bound to. */
-export function usesVolume({ metadata, spec, status }: Pod, volume: Draft<PersistentVolume>): boolean {
+export function usesVolume(pod: Pod, volume: Draft<PersistentVolume>): boolean {
+  const { metadata, spec, status } = pod;
   const { namespace, name } = volume.spec?.claimRef ?? {};
   if (metadata.namespace !== namespace || status?.phase === "Succeeded" || status?.phase === "Failed") return false;
-  return (spec?.volumes ?? []).some(
-    (each) => (each.ephemeral ? `${metadata.name}-${each.name}` : each.persistentVolumeClaim?.claimName) === name,
-  );
+  const findNames = () =>
+    new Set(
+      spec?.volumes?.map((each) =>
+        each.ephemeral ? `${metadata.name}-${each.name}` : each.persistentVolumeClaim?.claimName,
+      ),
+    );
+  let names = claimNames.get(pod);
+  if (names === undefined) claimNames.set(pod, (names = findNames()));
+  return names.has(name);
 }
 
 /** Returns the pods that use a claim, or will when they start. */

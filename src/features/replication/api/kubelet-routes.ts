@@ -93,8 +93,8 @@ export const standbyRoutes = {
   }),
   /** Fetches the snapshots that the standby lacks, and then replaces its copy in one step. */
   sync: post("sync", syncRequest, completion, 30_000),
-  /** Creates writable volume directories from the copy. Idempotent. */
-  promote: post("promote", promoteRequest, completion, 10 * 60_000),
+  /** Creates writable volume directories from the copy. Idempotent. The pods wait meanwhile, even if the primary returns. */
+  promote: post("promote", promoteRequest, completion, 2 * 60_000),
 };
 
 export const generationOf = (snapshots: readonly VolumeSnapshot[] | undefined, directory: string) =>

@@ -93,7 +93,7 @@ export function createReplicationHost(agentCommand: readonly string[]): Replicat
       await mkdir(root, { recursive: true });
       const paths: Sandbox["paths"] = [...sandboxSystemPaths, { path, access: "writeUntrusted" }];
       const command = childCommand(
-        { root, paths, workingDirectory: path },
+        { root, paths, workingDirectory: path, isOffline: true },
         "--quiet",
         "receive",
         "-e",

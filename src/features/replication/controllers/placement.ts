@@ -16,55 +16,70 @@ import type { ReplicationGroup } from "./group.ts";
 
 type Constraints = Pick<PodSpec, "nodeSelector" | "affinity" | "tolerations">;
 
-/** A tenant chooses the size of an affinity. */
-const recordLengthMax = 16 * 1024;
+/** A tenant chooses the size of an affinity, and the leader checks each one in each cycle. */
+const volumeLengthMax = 16 * 1024;
+const groupLengthMax = 8 * volumeLengthMax;
 
 /** A cordon, or a condition such as disk pressure, says nothing about what a node may see. */
 const isTemporary = ({ key }: { readonly key: string }): boolean => key.startsWith("node.kubernetes.io/");
 
-/** Returns the distinct constraints of the volume's pods, each as JSON. */
-function podConstraintsOf(volume: PersistentVolume, pods: readonly Pod[]): readonly string[] {
-  const texts = pods
-    .filter((pod) => usesVolume(pod, volume) && !isMountOnlyPod(pod))
-    .map(({ spec: { nodeSelector, affinity, tolerations } }) => {
-      const requiredDuringSchedulingIgnoredDuringExecution =
-        affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
-      return JSON.stringify({
-        nodeSelector,
-        affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution } },
-        tolerations: tolerations?.filter(({ key = "" }) => !isTemporary({ key })),
-      } satisfies Constraints);
-    });
-  return [...new Set(texts)].toSorted();
+/** Stands for any text that is too long, so that no such text stays in memory. */
+const oversized = " ".repeat(volumeLengthMax + 1);
+const constraintTexts = new WeakMap<PodSpec, string>();
+
+function formatConstraints({ nodeSelector, affinity, tolerations }: PodSpec): string {
+  const requiredDuringSchedulingIgnoredDuringExecution =
+    affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
+  const text = JSON.stringify({
+    nodeSelector,
+    affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution } },
+    tolerations: tolerations?.filter(({ key = "" }) => !isTemporary({ key })),
+  } satisfies Constraints);
+  return text.length > volumeLengthMax ? oversized : text;
 }
 
-/** Returns the annotation that keeps the pods' constraints for when the volume has no pod, or null to remove it. */
+/**
+ * Returns the annotation that keeps the distinct constraints of the volume's pods for when it has no pod: a JSON array.
+ * Null if they are unknown or too large.
+ */
 export function constraintsAnnotationOf(volume: PersistentVolume, pods: readonly Pod[]): string | null {
-  const texts = podConstraintsOf(volume, pods);
-  if (texts.length === 0) return volume.metadata.annotations?.[localVolumeAnnotations.podConstraints] ?? null;
-  const text = `[${texts.join()}]`;
-  return text.length <= recordLengthMax ? text : null;
+  const users = pods.filter((pod) => usesVolume(pod, volume) && !isMountOnlyPod(pod));
+  if (users.length === 0) return volume.metadata.annotations?.[localVolumeAnnotations.podConstraints] ?? null;
+  const texts = new Set(users.map(({ spec }) => constraintTexts.getOrInsertComputed(spec, formatConstraints)));
+  return lengthOf(texts) <= volumeLengthMax ? `[${[...texts].toSorted().join()}]` : null;
 }
 
 /** Returns a function that says why a node must not hold the group's volumes, if so. */
 export function standbyRestrictionOf({ members, pods }: ReplicationGroup): (node: Node) => string | undefined {
-  const rules = members.map(({ volume }) => {
-    const texts = podConstraintsOf(volume, pods);
-    const text = texts.length > 0 ? `[${texts.join()}]` : (constraintsAnnotationOf(volume, []) ?? "[]");
-    const constraints = tryDecodeJson(v.array(opaqueObject<Constraints>()), text) ?? [];
-    return { claim: volume.spec.claimRef!.name!, constraints };
-  });
+  const tooLarge = () => "the node affinities and tolerations of the pods are too large to check";
+  const claimsByText = new Map<string, string>();
+  for (const { volume } of members) {
+    const text = constraintsAnnotationOf(volume, pods);
+    if (text === null && pods.some((pod) => usesVolume(pod, volume) && !isMountOnlyPod(pod))) return tooLarge;
+    claimsByText.getOrInsert(text ?? "[]", volume.spec.claimRef!.name!);
+  }
+  if (lengthOf(claimsByText.keys()) > groupLengthMax) return tooLarge;
 
-  return (node) => {
-    const lasting = { ...node, spec: { taints: node.spec?.taints?.filter((taint) => !isTemporary(taint)) } };
-    const allows = (spec: Constraints) =>
-      (nodePredicateFromPod({ metadata: {}, spec: { ...spec, containers: [] } })?.(node) ?? true) &&
-      !hasUntoleratedTaint(lasting, spec.tolerations ?? []);
-    for (const { claim, constraints } of rules) {
-      if (constraints.length === 0) return `no pod uses ${claim}, so the nodes that may hold it are unknown`;
-      if (!constraints.every((each) => allows(each as Constraints)))
-        return `a pod of ${claim} may not run on ${node.metadata.name}`;
+  const rules = [...claimsByText].map(([text, claim]) => {
+    const constraints = tryDecodeJson(v.array(opaqueObject<Constraints>()), text) ?? [];
+    return { claim, predicates: constraints.map((each) => predicateOf(each as Constraints)) };
+  });
+  return ({ metadata, spec }) => {
+    // A node may remove its host name label, which would satisfy `NotIn`.
+    const labels = { "kubernetes.io/hostname": metadata.name, ...metadata.labels };
+    const taints = spec?.taints?.filter((taint) => !isTemporary(taint));
+    const node = { metadata: { ...metadata, labels }, spec: { taints } };
+    for (const { claim, predicates } of rules) {
+      if (predicates.length === 0) return `no pod uses ${claim}, so the nodes that may hold it are unknown`;
+      if (!predicates.every((allows) => allows(node))) return `a pod of ${claim} may not run on ${metadata.name}`;
     }
     return undefined;
   };
 }
+
+function predicateOf(constraints: Constraints): (node: Node) => boolean {
+  const matches = nodePredicateFromPod({ metadata: {}, spec: { ...constraints, containers: [] } });
+  return (node) => (matches?.(node) ?? true) && !hasUntoleratedTaint(node, constraints.tolerations ?? []);
+}
+
+const lengthOf = (texts: Iterable<string>): number => [...texts].reduce((sum, { length }) => sum + length, 0);

@@ -138,7 +138,8 @@ export class Replicator {
   async #chooseFirstStandby(view: ReplicationView): Promise<VolumeReplicationStatus | undefined> {
     const unprotected = (message: string): VolumeReplicationStatus => ({ phase: "Unprotected", message });
     const others = this.#othersFor(view);
-    if (others.length === 0) return unprotected("no other ready node has btrfs; add one, or install btrfs-progs");
+    if (others.length === 0)
+      return unprotected("no other ready node has btrfs; add or uncordon one, or install btrfs-progs");
     const standby = await this.#choose(view, { mustFit: false });
     if (standby === undefined) return unprotected(`no node can be the standby: ${refusalOf(view)(others[0]!)}`);
     return { phase: "Seeding", standby, failover: "Manual" };
@@ -163,10 +164,10 @@ export class Replicator {
     return "nodeName" in choice ? choice.nodeName : mustFit ? undefined : candidates[0];
   }
 
-  /** Returns the ready nodes with btrfs, except the primary and the current standby. */
+  /** Returns the ready nodes with btrfs that are not cordoned, except the primary and the current standby. */
   #othersFor({ replication: { spec, status } }: ReplicationView): readonly Node[] {
     return [...this.#context.nodes.list()]
-      .filter((node) => isNodeReady(node) && supportsReplicatedVolumes(node))
+      .filter((node) => isNodeReady(node) && supportsReplicatedVolumes(node) && !node.spec?.unschedulable)
       .filter(({ metadata: { name } }) => name !== spec.nodeName && name !== status?.standby);
   }
 
