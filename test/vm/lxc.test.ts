@@ -150,6 +150,7 @@ describe.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-lxc")))(
     await inShop("echo changed >/www/index.html");
     await node.sh("agent volume restore $(agent get pvc -o jsonpath={.items[0].metadata.name}) --yes");
     expect(await fromOutside()).toBe("data\n");
+    await node.sh("agent annotate pvc --all local.kubun.dev/rewinds-");
   });
 
   step("after a restart of the container, the application answers and there are no problems", async () => {
