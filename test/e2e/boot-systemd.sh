@@ -46,6 +46,9 @@ mkdir -p dev/pts dev/net dev/disk/by-uuid
 for device in /dev/null /dev/zero /dev/full /dev/random /dev/urandom /dev/tty /dev/fuse /dev/net/tun "$@"; do
 	[ ! -e "$device" ] || cp -a "$device" ".$device"
 done
+# For the pool of replicated volumes. Without udev, nothing would create the node of a new loop device.
+cp -a /dev/loop-control dev
+for number in $(seq 0 63); do [ -e "dev/loop$number" ] || mknod "dev/loop$number" b 7 "$number"; done
 for device; do ln -sf "$device" "dev/disk/by-uuid/$(blkid -p -s UUID -o value "$device")"; done
 mount -t devpts -o newinstance,ptmxmode=666 devpts dev/pts
 ln -s pts/ptmx dev/ptmx

@@ -17,8 +17,11 @@ export class SystemdCluster implements AsyncDisposable {
   readonly machines: readonly SystemdMachine[];
   readonly #segment: NetworkSegment;
   readonly #directory = testDirectory();
+  readonly #isUpgradable: boolean;
 
-  constructor(count: number) {
+  /** Without `isUpgradable`, the machines share one read-only binary, which saves copying it to each disk. */
+  constructor(count: number, { isUpgradable = false } = {}) {
+    this.#isUpgradable = isUpgradable;
     this.#segment = new NetworkSegment(count);
     this.machines = this.#segment.machines.map((each) => new SystemdMachine(each));
   }
@@ -31,8 +34,7 @@ export class SystemdCluster implements AsyncDisposable {
         ? []
         : ["--join", first.address, "--token-file", this.#write("token", await first.must("agent", "token", "create"))];
     await machine.boot();
-    // Saves copying the binary to each disk.
-    await machine.must("ln", "-s", agentPath, "/usr/local/bin/agent");
+    await machine.must(...(this.#isUpgradable ? ["cp"] : ["ln", "-s"]), agentPath, "/usr/local/bin/agent");
     await machine.must("agent", "install", "--no-check", ...joining, ...flags);
     if (machine === first)
       await first.must("agent", "image", "import", this.#write("image", await busyboxTar()), "--name", busyboxImage);

@@ -3,9 +3,12 @@
  * cannot change its host's settings. Directories from `testDirectory` and this repository have the same paths inside.
  */
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
+import { shutDownFileSystem } from "#lab/chaos/loop-disk.ts";
 import type { SegmentMachine } from "#lab/chaos/segment.ts";
 import { runProgram } from "#lib/base/io.ts";
+import { signals } from "#lib/linux/index.ts";
+import { identifyProcess, signalProcess } from "#lib/linux/io.ts";
 import { eventually } from "../support/eventually.ts";
 import { testDirectory } from "../support/test-directory.ts";
 import { run } from "./harness.ts";
@@ -38,6 +41,10 @@ export class SystemdMachine implements AsyncDisposable {
     return this.#network?.address ?? "127.0.0.1";
   }
 
+  setConnected(isConnected: boolean): void {
+    this.#network?.setConnected(isConnected);
+  }
+
   /** Resolves once commands can run. Services may still be starting. */
   async boot(): Promise<void> {
     if (this.#disks.length === 0) await this.#createDisk(8192);
@@ -62,6 +69,8 @@ export class SystemdMachine implements AsyncDisposable {
       100,
     );
     if (this.#hasExited) throw new Error(`systemd has exited: ${await unshare.stderr.text()}`);
+    if ((await this.run("test", "-s", "/canary")).code === 0) throw new Error("an unsynced write survived a power cut");
+    await this.must("sync", "--file-system", "/");
   }
 
   /** Throws if the machine is off. */
@@ -107,7 +116,7 @@ export class SystemdMachine implements AsyncDisposable {
   /** Waits for the end of a shutdown that has been started. */
   async untilOff(): Promise<void> {
     await eventually(`${this.name} has shut down`, async () => this.#hasExited, waitMs, 20);
-    await this.cutPower();
+    await this.#kill();
   }
 
   /** Runs `systemctl reboot`, and boots again. */
@@ -116,23 +125,55 @@ export class SystemdMachine implements AsyncDisposable {
     await this.boot();
   }
 
-  /** Disconnects the machine and kills all of its processes. Unlike in a real power cut, unsynced writes survive. */
+  /** Disconnects the machine, kills all of its processes, and discards the unsynced writes to its root disk. */
   async cutPower(): Promise<void> {
+    if (this.#hasExited) return this.#kill();
+    this.#network?.setConnected(false);
+    // Running processes would see I/O errors that a power cut does not cause.
+    await eventually("all processes are stopped", async () => {
+      const lists = this.#cgroupFiles("cgroup.procs").map((path) => readFileSync(path, "utf8"));
+      for (const pid of new Set(lists.join().match(/\d+/g)))
+        signalProcess(identifyProcess(Number(pid)), signals.SIGSTOP);
+      return true;
+    });
+    const canary = `/proc/${this.#init}/root/canary`;
+    writeFileSync(canary, "unsynced");
+    const fd = openSync(canary, "r");
+    shutDownFileSystem(fd);
+    closeSync(fd);
+    await this.#kill();
+    const mounted = `/sys/fs/ext4/${basename(this.#disks[0]!.device)}`;
+    await eventually(`the disk of ${this.name} is unmounted`, async () => !existsSync(mounted));
+  }
+
+  /** Call this before disposing of the `Segment`. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#kill();
+    for (const { fd } of this.#disks.splice(0)) closeSync(fd);
+  }
+
+  get isOn(): boolean {
+    return !this.#hasExited;
+  }
+
+  async #kill(): Promise<void> {
     if (this.#unshare === undefined) return;
     this.#network?.setConnected(false);
     this.#unshare.kill("SIGKILL");
     await this.#unshare.exited;
     this.#unshare = undefined;
-    for (const path of readFileSync(join(this.#directory, "groups"), "utf8").trim().split("\n")) {
-      await eventually(`${path} is empty`, async () => removeGroup(path));
-    }
+    // With cgroup v1, a frozen pod delays SIGKILL.
+    for (const path of this.#cgroupFiles("freezer.state")) writeFileSync(path, "THAWED");
+    for (const path of this.#cgroups()) await eventually(`${path} is empty`, async () => removeGroup(path));
     this.#network?.reset();
   }
 
-  /** Call this before disposing of the `Segment`. */
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.cutPower();
-    for (const { fd } of this.#disks.splice(0)) closeSync(fd);
+  #cgroupFiles(name: string): readonly string[] {
+    return this.#cgroups().flatMap((cwd) => [...new Bun.Glob(`**/${name}`).scanSync({ cwd, absolute: true })]);
+  }
+
+  #cgroups(): readonly string[] {
+    return readFileSync(join(this.#directory, "groups"), "utf8").trim().split("\n");
   }
 
   get #hasExited(): boolean {

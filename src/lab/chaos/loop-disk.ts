@@ -46,14 +46,11 @@ export class LoopDisk {
    */
   cut(): void {
     const fd = openSync(this.path, "r");
-    const arena = new Arena();
     try {
       assert(this.#isImageAt(backingFileOf(fd)), `${this.path} is not on the loop device of ${this.#image}`);
       writeFileSync(this.#canary, canaryText);
-      const flags = arena.bytes(new Uint8Array(Uint32Array.of(noLogFlush).buffer));
-      systemCall("ioctl", `shut down ${this.path}`, fd, FS_IOC_SHUTDOWN, flags);
+      shutDownFileSystem(fd);
     } finally {
-      arena.release();
       closeSync(fd);
     }
   }
@@ -113,6 +110,17 @@ export class LoopDisk {
     } catch {
       return false; // The device is no loop device, or is free.
     }
+  }
+}
+
+/** Discards the unsynced writes of the descriptor's file system, which then fails all I/O until it is mounted again. */
+export function shutDownFileSystem(fd: number): void {
+  const arena = new Arena();
+  try {
+    const flags = arena.bytes(new Uint8Array(Uint32Array.of(noLogFlush).buffer));
+    systemCall("ioctl", "shut down the file system", fd, FS_IOC_SHUTDOWN, flags);
+  } finally {
+    arena.release();
   }
 }
 

@@ -1,24 +1,26 @@
 /**
- * A web service, a worker, PostgreSQL and Redis on three servers, through generated faults. A client remembers which
+ * A web service, a worker, PostgreSQL and Redis on three systemd machines, through generated faults. A client remembers which
  * rows were acknowledged, and when. `KUBUN_SEED` selects the faults.
  */
 import { describe, expect, test } from "bun:test";
-import { mkdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, mkdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import { rewindsOf } from "#features/backup/api/rewinds.ts";
 import type { VolumeReplication } from "#features/replication/api/index.ts";
 import type { VolumeListRow } from "#features/volumes/problems/index.ts";
-import { type Agent, startAgentCluster } from "#lab/chaos/index.ts";
 import { SeededRandom } from "#lab/sim/index.ts";
 import { writeImages } from "../../compose/images.ts";
 import { eventually } from "../../support/eventually.ts";
 import { firstSeed } from "../../support/seed.ts";
 import { cannotRun, noBtrfs, noTool } from "../../support/skip.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { agentPath } from "../harness.ts";
 import { processes } from "../node-inspection.ts";
+import { SystemdCluster } from "../systemd-cluster.ts";
+import { noSystemd, type SystemdMachine } from "../systemd-machine.ts";
 import { skipReason, waitMs } from "./machines.ts";
-import { ReplicatedMachines } from "./replicated-machines.ts";
+import { untilCopied } from "./replicated-machines.ts";
 
 const faultCount = 30;
 const port = 8080;
@@ -68,15 +70,37 @@ const composeFile = {
   configs: { page: { content: page.replaceAll("$", () => "$$") } },
 };
 
+class Servers extends SystemdCluster {
+  /** All machines see this directory. */
+  readonly directory = testDirectory();
+
+  /** Runs a command on the first machine that is on. */
+  readonly cli = (...words: string[]): Promise<string> =>
+    this.machines.find(({ isOn }) => isOn)!.must("agent", ...words);
+
+  async json<T>(...words: string[]): Promise<T> {
+    return JSON.parse(await this.cli(...words, "-o", "json")) as T;
+  }
+
+  named(name: string | undefined): SystemdMachine {
+    return this.machines.find((each) => each.name === name)!;
+  }
+
+  async untilReplicationSays(text: string): Promise<void> {
+    const says = async () => (await this.cli("get", "volumereplications")).includes(text);
+    await eventually(`a replication says "${text}"`, says, waitMs);
+  }
+}
+
 class Shop {
   /** The time at which each order was acknowledged, by ID. */
   readonly orders = new Map<number, number>();
   /** The most PostgreSQL servers that ran at once. */
   writersMax = 0;
-  readonly #machines: ReplicatedMachines;
+  readonly #machines: Servers;
   #nextId = 1;
 
-  constructor(machines: ReplicatedMachines) {
+  constructor(machines: Servers) {
     this.#machines = machines;
   }
 
@@ -84,7 +108,7 @@ class Shop {
   start(): Disposable {
     const timer = setInterval(() => {
       const id = this.#nextId++;
-      const { address } = this.#machines.agents[id % 3]!.machine;
+      const { address } = this.#machines.machines[id % 3]!;
       void fetch(`http://${address}:${port}/?id=${id}`, { keepalive: false, signal: AbortSignal.timeout(3_000) })
         .then(async (response) => (await response.text()) === "ok" && this.orders.set(id, Date.now()))
         .catch(() => undefined);
@@ -94,18 +118,7 @@ class Shop {
   }
 
   exec(service: string, ...command: string[]): Promise<string> {
-    const { m1 } = this.#machines;
-    return m1.execute([
-      agentPath,
-      "exec",
-      "-n",
-      "shop",
-      `deployment/${service}`,
-      "--kubeconfig",
-      m1.kubeconfig,
-      "--",
-      ...command,
-    ]);
+    return this.#machines.cli("exec", "-n", "shop", `deployment/${service}`, "--", ...command);
   }
 
   sql(query: string): Promise<string> {
@@ -123,7 +136,7 @@ class Shop {
   }
 
   /** Waits until all volumes would fail over, and returns the nodes of the database. */
-  untilProtected(): Promise<{ readonly primary: Agent; readonly standby: Agent }> {
+  untilProtected(): Promise<{ readonly primary: SystemdMachine; readonly standby: SystemdMachine }> {
     const machines = this.#machines;
     const find = async () => {
       const { items } = await machines.json<{ items: VolumeReplication[] }>("get", "volumereplications");
@@ -188,15 +201,10 @@ function databaseCount(): number {
 }
 
 interface FaultContext {
-  readonly machines: ReplicatedMachines;
+  readonly machines: Servers;
   readonly shop: Shop;
-  readonly primary: Agent;
-  readonly standby: Agent;
-}
-
-async function boot(agents: readonly Agent[]): Promise<void> {
-  for (const agent of agents) agent.powerOn();
-  await Promise.all(agents.map((agent) => agent.restart()));
+  readonly primary: SystemdMachine;
+  readonly standby: SystemdMachine;
 }
 
 async function untilFailedOver({ shop }: FaultContext): Promise<void> {
@@ -208,41 +216,43 @@ const faults: Readonly<Record<string, { readonly mayLose: boolean; run(context: 
   "power cut": {
     mayLose: true,
     async run(context) {
-      await context.primary.powerOff();
+      await context.primary.cutPower();
       await untilFailedOver(context);
-      await boot([context.primary]);
+      await context.primary.boot();
     },
   },
   partition: {
     mayLose: true,
     async run(context) {
-      context.primary.machine.setConnected(false);
+      context.primary.setConnected(false);
       await untilFailedOver(context);
-      context.primary.machine.setConnected(true);
+      context.primary.setConnected(true);
     },
   },
   "lost standby": {
     // The standby of the database may be the primary of the cache.
     mayLose: true,
     async run({ standby, shop }) {
-      await standby.powerOff();
+      await standby.cutPower();
       await shop.untilServing();
-      await boot([standby]);
+      await standby.boot();
     },
   },
   "full pool": {
     mayLose: false,
     async run({ standby, machines }) {
-      const pool = join(standby.dataDirectory, "kubelet/pool");
+      const pool = "/var/lib/kubun/kubelet/pool";
+      const sh = (script: string) => standby.must("sh", "-ec", script);
       const free = (path: string, keptMb: number) => `$(($(df -m --output=avail ${path} | tail -n 1) - ${keptMb}))M`;
       // The disk keeps enough for the kubelet's eviction threshold, but too little for the pool to grow.
-      await standby.sh(
+      await sh(
         `fallocate -l ${free(`${pool}.img`, 1_500)} ${pool}.filler; fallocate -l ${free(pool, 300)} ${pool}/filler`,
       );
-      await machines.untilProblem("VolumePoolFull");
-      const isRefused = async () => (await machines.cli("get", "volumereplications")).includes("free up space");
-      await eventually("the standby refuses the copy", isRefused, waitMs);
-      await standby.sh(`rm ${pool}.filler ${pool}/filler; btrfs filesystem sync ${pool}`);
+      const isReported = async () =>
+        (await standby.run("agent", "status", "-o", "json")).stdout.includes("VolumePoolFull");
+      await eventually("agent status reports the full pool", isReported, waitMs);
+      await machines.untilReplicationSays("free up space");
+      await sh(`rm ${pool}.filler ${pool}/filler; btrfs filesystem sync ${pool}`);
     },
   },
   "both nodes during a transfer": {
@@ -251,18 +261,37 @@ const faults: Readonly<Record<string, { readonly mayLose: boolean; run(context: 
       await shop.sql("drop table if exists bulk; create table bulk as select generate_series(1, 1000000)");
       const isReceiving = async () => processes().some(({ command }) => / receive .*shop\./.test(command));
       await eventually("a transfer runs", isReceiving, waitMs, 10);
-      await standby.powerOff();
-      await primary.powerOff();
-      await boot([primary, standby]);
+      await standby.cutPower();
+      await primary.cutPower();
+      await Promise.all([primary.boot(), standby.boot()]);
     },
   },
-  "stopped agent": {
+  "stopped service": {
+    mayLose: false,
+    async run({ primary, standby }) {
+      await primary.must("systemctl", "stop", "kubun");
+      const isWaiting = async () => (await standby.must("agent", "get", "volumereplications")).includes("on purpose");
+      await eventually("the volume stays in place", isWaiting, waitMs);
+      await primary.must("systemctl", "start", "kubun");
+    },
+  },
+  reboot: {
     mayLose: false,
     async run({ primary, machines }) {
-      await primary.signal("SIGTERM");
-      const isWaiting = async () => (await machines.cli("get", "volumereplications")).includes("stopped on purpose");
-      await eventually("the volume stays in place", isWaiting, waitMs);
-      await primary.restart();
+      await primary.shutDown("reboot");
+      await machines.untilReplicationSays("stopped on purpose");
+      await primary.boot();
+    },
+  },
+  upgrade: {
+    mayLose: false,
+    async run({ machines }) {
+      const next = join(machines.directory, "next");
+      copyFileSync(agentPath, next);
+      appendFileSync(next, crypto.randomUUID());
+      await eventually("the cluster is ready", () => machines.cli("upgrade", next, "--dry-run"), waitMs, 1_000);
+      await machines.cli("upgrade", next, "--yes", "--min-healthy-time=0s");
+      for (const machine of machines.machines) await machine.must("cmp", next, "/usr/local/bin/agent");
     },
   },
   drain: {
@@ -274,16 +303,17 @@ const faults: Readonly<Record<string, { readonly mayLose: boolean; run(context: 
   },
 };
 
-describe.skipIf(cannotRun(skipReason, noBtrfs, noTool("applications")))(
+describe.skipIf(cannotRun(skipReason, noSystemd, noBtrfs, noTool("applications")))(
   "an application with replicated volumes",
   () => {
     test(
       `${faultCount} faults with seed ${firstSeed} lose only rows after the reported time`,
       async () => {
         const random = new SeededRandom(firstSeed);
-        await using machines = new ReplicatedMachines({ count: 3, role: "voter" });
-        const [archive] = await Promise.all([writeImages(machines.directory), startAgentCluster(machines.agents)]);
-        for (const agent of machines.agents) await machines.local(agent, "image", "load", archive);
+        await using machines = new Servers(3, { isUpgradable: true });
+        const archive = await writeImages(machines.directory);
+        for (const machine of machines.machines) await machines.install(machine);
+        for (const machine of machines.machines) await machine.must("agent", "image", "load", archive);
         mkdirSync(join(machines.directory, "shop"));
         const path = join(machines.directory, "shop/compose.yaml");
         writeFileSync(path, JSON.stringify(composeFile));
@@ -295,7 +325,7 @@ describe.skipIf(cannotRun(skipReason, noBtrfs, noTool("applications")))(
           waitMs,
         );
         await shop.untilProtected();
-        await machines.untilCopied();
+        await untilCopied(machines.cli);
         using _ = shop.start();
         await shop.untilServing();
 
@@ -304,7 +334,7 @@ describe.skipIf(cannotRun(skipReason, noBtrfs, noTool("applications")))(
           // Each kind occurs once, and then power cuts are the most likely.
           const name = names[index] ?? random.pick([...names, "power cut", "power cut", "partition"]);
           // After both nodes have restarted, the status can predate the next cycle.
-          await machines.untilCopied();
+          await untilCopied(machines.cli);
           const nodes = await shop.untilProtected();
           await Bun.sleep(random.between(0, 10_000));
           const startMs = Date.now();

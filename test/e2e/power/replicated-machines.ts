@@ -107,17 +107,8 @@ export class ReplicatedMachines extends Machines {
     return eventually(`the replication has ${JSON.stringify(wanted)}`, find, waitMs);
   }
 
-  /** Waits until the standby has all writes so far. */
-  async untilCopied(): Promise<void> {
-    const startMs = performance.now();
-    const isCopied = async () => {
-      const elapsedMs = performance.now() - startMs;
-      const rows = await this.json<(VolumeListRow & { lagSeconds?: number })[]>("volume", "list");
-      return rows.every(
-        ({ replication, lagSeconds = Infinity }) => !replication || (lagSeconds + 1) * 1000 < elapsedMs,
-      );
-    };
-    await eventually("a later cycle is complete", isCopied, waitMs);
+  untilCopied(): Promise<void> {
+    return untilCopied((...words) => this.cli(...words));
   }
 
   async problems(): Promise<readonly Problem[]> {
@@ -134,4 +125,15 @@ export class ReplicatedMachines extends Machines {
   get #anyUp(): Agent {
     return this.agents.find(({ isUp, hasPower }) => isUp && hasPower)!;
   }
+}
+
+/** Waits until the standbys have all writes so far. */
+export async function untilCopied(cli: (...words: string[]) => Promise<string>): Promise<void> {
+  const startMs = performance.now();
+  const isCopied = async () => {
+    const elapsedMs = performance.now() - startMs;
+    const rows = JSON.parse(await cli("volume", "list", "-o", "json")) as (VolumeListRow & { lagSeconds?: number })[];
+    return rows.every(({ replication, lagSeconds = Infinity }) => !replication || (lagSeconds + 1) * 1000 < elapsedMs);
+  };
+  await eventually("a later cycle is complete", isCopied, waitMs);
 }
