@@ -82,15 +82,15 @@ describe("a new binary is compatible", () => {
     versionIncompatibility({ ...same, formats: { ...formatVersions, raftLog: { writes, readsMin, readsMax } } });
 
   test("if it only adds read support for a format, or adds a new format", () => {
-    expect(withLog(1, 1, 2)).toBeUndefined();
+    expect(withLog(2, 2, 3)).toBeUndefined();
     expect(
       versionIncompatibility({ ...same, formats: { ...formatVersions, other: formatVersions.backup } }),
     ).toBeUndefined();
   });
 
   test("unless either binary cannot read the other's formats", () => {
-    expect(withLog(2, 1, 2)).toStartWith("the running binary cannot read raftLog version 2");
-    expect(withLog(2, 2, 2)).toStartWith("the new binary cannot read raftLog version 1");
+    expect(withLog(3, 2, 3)).toStartWith("the running binary cannot read raftLog version 3");
+    expect(withLog(3, 3, 3)).toStartWith("the new binary cannot read raftLog version 2");
   });
 
   test("unless it skips a version of Kubernetes", () => {

@@ -393,14 +393,15 @@ describe.skipIf(cannotRun(skipReason))("the write-ahead log", () => {
         .at(-1)!,
     );
 
-  /** Finds the last frame. Frames are 8-byte aligned, and start with magic, length, checksum and sequence number. */
+  /** Finds the last frame with a payload. Frames are 8-byte aligned, and start with magic, length, checksum and sequence number. */
   function lastFrame(bytes: Buffer): { readonly start: number; readonly end: number } {
     const magic = 0x324e424b;
     let start = 0;
     while (bytes.readUInt32LE(start) !== magic) start += 8;
     for (;;) {
       const end = start + Math.ceil((16 + bytes.readUInt32LE(start + 4)) / 8) * 8;
-      if (end + 16 > bytes.length || bytes.readUInt32LE(end) !== magic) return { start, end };
+      if (end + 16 > bytes.length || bytes.readUInt32LE(end) !== magic || bytes.readUInt32LE(end + 4) === 0)
+        return { start, end };
       start = end;
     }
   }

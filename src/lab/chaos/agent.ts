@@ -5,6 +5,7 @@ import type { World } from "#lib/base/index.ts";
 import { runProgram } from "#lib/base/io.ts";
 import { removeTreeSync, unmountTree } from "#lib/linux/io.ts";
 import { createEtcdStorage, type EtcdStorage } from "#store/etcd/index.ts";
+import { lastPayloadOffsetOf } from "#store/member/index.ts";
 import { AgentProcess, type AgentProcessOptions } from "./agent-process.ts";
 import { killProcessesOf, stopProcessesOf } from "./machine-processes.ts";
 import type { Machine, SegmentMachine } from "./segment.ts";
@@ -190,7 +191,7 @@ export class Agent<Host extends Machine = SegmentMachine> {
     const segments = readdirSync(directory).filter((name) => name.endsWith(".log"));
     const path = join(directory, segments.sort().at(-1)!);
     const bytes = readFileSync(path);
-    const at = bytes.findLastIndex((byte) => byte !== 0);
+    const at = lastPayloadOffsetOf(bytes);
     // The file header is in the first sector. If nothing follows it, the log has no record to damage.
     if (at < 512) return;
     bytes[at]! ^= 0x10;

@@ -9,7 +9,7 @@
 export const formatVersions = {
   // On disk.
   dataDirectory: only(2),
-  raftLog: only(1),
+  raftLog: only(2),
   history: only(1),
   metricsHistory: only(1),
   logArchive: only(1),

@@ -5,6 +5,7 @@ export { startConsensusThread } from "./thread/consensus-thread.ts";
 export type { ConsensusThread, ThreadSetup } from "./thread/consensus-thread.ts";
 export { DiskError } from "./log/disk.ts";
 export type { Disk, DiskErrorType, DiskFile, DiskLock } from "./log/disk.ts";
+export { lastPayloadOffsetOf } from "./log/frame.ts";
 export { FaultyDisk } from "./log/faulty-disk.ts";
 export type { DiskOperation, DiskFault, FaultyDiskOptions } from "./log/faulty-disk.ts";
 export { createFileDisk } from "./log/file-disk.ts";

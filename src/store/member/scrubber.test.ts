@@ -6,6 +6,7 @@ import { Quarantine } from "#lib/scrub/io.ts";
 import { put, write } from "#test/conformance/storage/harness.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
 import { createFileDisk } from "./log/file-disk.ts";
+import { lastPayloadOffsetOf } from "./log/frame.ts";
 import type { MemberOptions } from "./member.ts";
 import { openMember } from "./open-member.ts";
 
@@ -57,9 +58,7 @@ async function start() {
 
 function flipBit(path: string): void {
   const bytes = readFileSync(path);
-  // A seal is a frame without a payload, and holds no data.
-  const seal = bytes.lastIndexOf("KBN2\0\0\0\0");
-  const offset = bytes.subarray(0, seal < 0 ? undefined : seal).findLastIndex((byte) => byte !== 0);
+  const offset = lastPayloadOffsetOf(bytes);
   bytes.writeUInt8(bytes.readUInt8(offset) ^ 1, offset);
   writeFileSync(path, bytes);
 }

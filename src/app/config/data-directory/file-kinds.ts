@@ -27,7 +27,7 @@ export const fileKinds = {
       "{.probe,*.sock,*.new,*.part,last-failure.json}",
       "{sockets,tunnels,rejoin,backup-work,backups/.upload,upgrade/uploads}/**",
       "registry/**/uploads/*",
-      "member/{lock,reserve,*.tmp,*.incoming}",
+      "member/{lock,reserve,*.tmp,*.incoming,*.recyclable}",
     ],
     detection: "none",
     sources: ["reissue"],

@@ -146,10 +146,10 @@ export class LogWriter {
     }
   }
 
-  /** Deletes segments that a snapshot covers. */
+  /** Drops segments that a snapshot covers. On a full disk, their space goes to the reserve instead of new segments. */
   async dropUpTo(index: number): Promise<void> {
     try {
-      await this.#options.wal.dropUpTo(index);
+      await this.#options.wal.dropUpTo(index, { recycles: !this.#isOutOfSpace });
     } catch (error) {
       // With no space for a new segment, the current one stays in use. The next snapshot retries.
       if (!isDiskFullError(error)) throw error;

@@ -4,6 +4,7 @@
  */
 import { DiskError } from "./disk.ts";
 import type { Disk, DiskFile, DiskLock } from "./disk.ts";
+import { lastPayloadOffsetOf } from "./frame.ts";
 
 export interface FaultyDiskOptions {
   /** Returns uniform numbers in [0, 1), which decide what survives a crash. */
@@ -94,10 +95,10 @@ export class FaultyDisk implements Disk {
   }
 
   /**
-   * Flips a bit in the file's last nonzero byte, which corrupts its last write. Does nothing within the first sector.
+   * Flips a bit in the file's last frame. Does nothing within the first sector.
    */
   flipLastBit(path: string): void {
-    const at = this.#inode(path).bytes.findLastIndex((byte) => byte !== 0);
+    const at = lastPayloadOffsetOf(this.#inode(path).bytes);
     if (at >= sectorBytes) this.flipBit(path, at);
   }
 

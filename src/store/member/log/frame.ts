@@ -84,6 +84,16 @@ export function findLaterFrame(
 /** Returns the sequence number of the frame at an offset that `findLaterFrame` has returned. */
 export const frameSequenceAt = (bytes: Uint8Array, offset: number): number => readHeader(bytes, offset)!.sequence;
 
+/** Returns the offset of a file's last payload byte, without checking any frame. For tests that damage the last write. */
+export function lastPayloadOffsetOf(bytes: Uint8Array): number {
+  let last = -1;
+  for (let header = readHeader(bytes, 0), at = 0; header?.length; header = readHeader(bytes, at)) {
+    last = at + frameHeaderBytes + header.length - 1;
+    at = Math.ceil((last + 1) / frameAlignment) * frameAlignment;
+  }
+  return last;
+}
+
 interface Header {
   readonly length: number;
   readonly crc: number;

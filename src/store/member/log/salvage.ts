@@ -88,6 +88,8 @@ function* framesOf(
   const { path, seed } = start;
   for (let { offset, sequence } = start; ;) {
     const frame = readFrame(bytes, offset, { seed, sequence });
+    // Past a damaged region, the next frame may be the seal or the end mark.
+    if (frame?.payload.length === 0) return;
     if (frame !== undefined) {
       yield decodeWalFrame(frame.payload);
       offset = frame.end;

@@ -1,8 +1,8 @@
-import { expect, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { ByteReader, ByteWriter } from "../bytes.ts";
 import { FaultyDisk } from "./faulty-disk.ts";
-import { readFrame, writeFrame } from "./frame.ts";
+import { frameAlignment, readFrame, writeFrame } from "./frame.ts";
 import { salvageLog } from "./salvage.ts";
 import { Wal } from "./wal.ts";
 import type { WalOptions } from "./wal.ts";
@@ -94,13 +94,79 @@ test("segments that a snapshot covers are deleted, oldest first", async () => {
   await wal.dropUpTo(20);
   await wal.close();
   const after = disk.crash();
-  expect((await after.list("data")).length).toBeLessThan(before);
+  expect((await after.list("data")).filter((name) => name.endsWith(".log")).length).toBeLessThan(before);
   const { lines } = await reopen(after);
   const first = Number(lines[0]!.split("/")[0]);
   expect(first).toBeLessThanOrEqual(21);
   expect(lines.map((line) => Number(line.split("/")[0]))).toEqual(
     Array.from({ length: 31 - first }, (_, i) => first + i),
   );
+});
+
+describe("a recycled segment", () => {
+  /** Returns a log whose active segment has entry 41, followed by stale frames. All segments have the same seed. */
+  async function recycle() {
+    const disk = newDisk();
+    const wal = await Wal.create(optionsFor(disk, 2_000), identity);
+    for (let index = 1; index <= 40; index++) {
+      await wal.append(hardState(1, index), [entry(index, 1, "stale".repeat(20))]);
+      if (index % 20 === 0) await wal.dropUpTo(index);
+    }
+    await wal.append(hardState(1, 40), [entry(41, 1, "kept")]);
+    const { path, end } = wal.files.at(-1)!;
+    const file = await disk.open(path);
+    expect(new TextDecoder().decode(await file.read(end, 4_000))).toContain("stale");
+    return { disk, wal, path, end };
+  }
+
+  test("shows none of its stale frames, and does not count them as a torn write", async () => {
+    const after = (await recycle()).disk.crash();
+    expect(await salvageLog(optionsFor(after))).toMatchObject({ entries: [{ index: 41 }], damage: [] });
+    expect(await reopen(after)).toMatchObject({ lines: ["41/1:kept"], isTorn: false });
+  });
+
+  test("reveals a write that was torn at any byte, and continues after it", async () => {
+    const { disk, wal, path, end } = await recycle();
+    const before = (await recycle()).disk.crash();
+    await wal.append(hardState(1, 41), [entry(42, 1, "torn")]);
+    const written = await (await disk.open(path)).read(end, wal.files.at(-1)!.end - end);
+    // The first four bytes are the same in every frame.
+    for (let length = 5; length < written.length - frameAlignment; length++) {
+      const after = before.crash();
+      await (await after.open(path)).write(end, written.subarray(0, length));
+      const torn = await reopen(after);
+      expect([torn.lines, torn.isTorn]).toEqual([["41/1:kept"], true]);
+      await torn.wal.append(hardState(2, 41), [entry(42, 2, "")]);
+      expect(await reopen(after.crash())).toMatchObject({ lines: ["41/1:kept", "42/2:"], isTorn: false });
+    }
+  });
+
+  test("does not open if its last frames are damaged, and its salvage says so", async () => {
+    const { disk, wal, path, end } = await recycle();
+    for (const index of [42, 43, 44]) await wal.append(hardState(1, 41), [entry(index, 1)]);
+    const after = disk.crash();
+    await (await after.open(path)).write(end, new Uint8Array(wal.files.at(-1)!.end - end));
+    await expect(reopen(after)).rejects.toThrow("is damaged between");
+    expect(await salvageLog(optionsFor(after))).toMatchObject({
+      entries: [{ index: 41 }],
+      damage: [expect.any(String)],
+    });
+  });
+
+  test("is never a file that a repair has replaced", async () => {
+    const { disk, wal } = await recycle();
+    await wal.rotate();
+    await wal.dropUpTo(41);
+    expect(await disk.list("data")).toHaveLength(1);
+  });
+
+  test("is replaced by a new file if it was deleted", async () => {
+    const { disk, wal } = await recycle();
+    for (const name of await disk.list("data")) if (!name.endsWith(".log")) await disk.remove(`data/${name}`);
+    await wal.append(hardState(1, 41), [entry(42, 1, "x".repeat(2_000))]);
+    await wal.reserve(100);
+    expect((await reopen(disk.crash())).lines).toHaveLength(2);
+  });
 });
 
 test("new entries can overwrite indexes from a deleted segment", async () => {

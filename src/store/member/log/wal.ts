@@ -2,8 +2,8 @@
  * The write-ahead log (WAL): hard state and entries, in segments named after their first frame.
  *
  * ```
- * <dir>/0000000000000001.log   header │ frame 1 │ frame 2 │ … │ zeros
- * <dir>/0000000000000f42.log   header │ frame 3906 │ …
+ * <dir>/0000000000000001.log   header │ frame 1 │ frame 2 │ … │ seal │ unused
+ * <dir>/0000000000000f42.log   header │ frame 3906 │ … │ end mark │ unused
  * ```
  *
  * Each `append` is one frame, one write and one fdatasync, and the next frame is written only afterwards. An unreadable
@@ -14,8 +14,10 @@
  * Once a segment has a successor, it is sealed with an empty frame that repeats the last sequence number. Without the
  * seal, a log that has lost its newest segment would look complete.
  *
- * Segments are preallocated with zeros. A sync then need not update file metadata, and a full disk is detected while
- * proposals can still be rejected.
+ * Segments are preallocated. A sync then need not update file metadata, and a full disk is detected while proposals can
+ * still be rejected. A dropped segment is recycled with a new checksum seed, which invalidates its stale frames. The
+ * unused part can thus hold anything, so each write ends with an end mark, which the next write replaces. A log without
+ * the mark has a torn write.
  *
  * A frame may record that a received snapshot replaced the state, which invalidates all earlier entries regardless of
  * index.
@@ -24,7 +26,7 @@ import { assert } from "#lib/base/index.ts";
 import type { Configuration, Entry, HardState } from "#store/raft/index.ts";
 import { BootRecord } from "./boot-record.ts";
 import { ByteReader, ByteWriter, FormatError } from "../bytes.ts";
-import { type Disk, DiskError, type DiskFile, removeIfPresent } from "./disk.ts";
+import { type Disk, DiskError, type DiskFile, isNotFoundError, removeIfPresent } from "./disk.ts";
 import type { LiveFile } from "./frame-reader.ts";
 import { readFileHeader, writeFileHeader } from "./file-header.ts";
 import type { FileHeader } from "./file-header.ts";
@@ -56,8 +58,6 @@ const segmentSizeBytesDefault = 16 * 1024 * 1024;
 /** Bounds on the preallocation step, which doubles the segment's size. */
 const growthMinBytes = 256 * 1024;
 const growthMaxBytes = 4 * 1024 * 1024;
-/** Larger than any segment header. */
-const headerReserveBytes = 4096;
 /** Space reserved for the hard state and the closing frame, even on a full disk. */
 const spareBytes = 64 * 1024;
 /** Maximum encoding overhead per entry. */
@@ -69,6 +69,8 @@ interface Segment {
   lastIndex: number;
   /** Offset past the last frame. Unset while the segment is active. */
   end?: number;
+  /** Set if the file may be damaged, so that it is not recycled. */
+  isSuspect?: boolean;
 }
 
 interface ActiveSegment {
@@ -85,6 +87,8 @@ export class Wal {
   readonly #writer = new ByteWriter(64 * 1024);
   /** Oldest first. The last segment is the active one. */
   readonly #segments: Segment[];
+  /** The paths of dropped segments that are not in use again yet. */
+  readonly #recyclable: string[];
   #active: ActiveSegment;
   #sequence: number;
   #hardState: HardState;
@@ -98,6 +102,7 @@ export class Wal {
     this.#options = options;
     this.#identity = identity;
     this.#segments = found.segments;
+    this.#recyclable = found.recyclable;
     this.#active = found.active;
     this.#sequence = found.sequence;
     this.#hardState = found.hardState;
@@ -107,7 +112,8 @@ export class Wal {
   static async create(options: WalOptions, identity: MemberIdentity): Promise<Wal> {
     const hardState: HardState = { term: 0, vote: 0, commit: 0 };
     const active = await createSegment(options, identity, 1);
-    return new Wal(options, identity, { segments: [active.segment], active, sequence: 1, run: 0, hardState });
+    const segments = [active.segment];
+    return new Wal(options, identity, { segments, recyclable: [], active, sequence: 1, run: 0, hardState });
   }
 
   /** Returns undefined if there is no log. Throws CorruptionError if the log is corrupt. */
@@ -121,8 +127,9 @@ export class Wal {
     const active = await reader.readAll();
     const { identity, sequence, run, hardState, entries, snapshotIndex, isTorn, segments } = reader;
     assert(identity !== undefined, "wal: segments without a header");
+    const recyclable = names.filter((name) => name.endsWith(recyclableSuffix)).map((name) => `${directory}/${name}`);
     return {
-      wal: new Wal(options, identity, { segments, active, sequence, run, hardState }),
+      wal: new Wal(options, identity, { segments, recyclable, active, sequence, run, hardState }),
       contents: { identity, hardState, entries, snapshotIndex, isTorn },
     };
   }
@@ -201,12 +208,16 @@ export class Wal {
     }));
   }
 
-  /** Starts a segment, so that `dropUpTo` can delete all present segments. */
+  /** Starts a segment in a new file, so that `dropUpTo` can delete all present segments. None of them is recycled. */
   async rotate(): Promise<void> {
-    await this.#exclusively(() => this.#startSegment());
+    await this.#exclusively(async () => {
+      for (const segment of this.#segments) segment.isSuspect = true;
+      await this.#deleteRecyclable();
+      await this.#startSegment();
+    });
   }
 
-  /** Starts a segment in an existing zero-filled file, which needs no additional disk space. */
+  /** Starts a segment in an existing file, which needs no additional disk space. */
   async continueIn(path: string): Promise<void> {
     await this.#exclusively(() => this.#startSegment(path));
   }
@@ -217,36 +228,33 @@ export class Wal {
    */
   async append(hardState: HardState, entries: readonly Entry[], snapshotIndex?: number): Promise<void> {
     await this.#exclusively(async () => {
-      const { file, header, segment, end } = this.#active;
-      const writer = this.#writer;
-      const run = this.#run;
-      writer.clear();
-      writeFrame(writer, { seed: header.seed, sequence: this.#sequence }, (payload) => {
-        writePayload(payload, hardState, entries, snapshotIndex);
-        this.#noteRun(payload);
-      });
-      await file.write(end, writer.view());
-      await file.sync();
-      this.#notedRun = run;
-      this.#sequence++;
-      this.#active.end += writer.length;
-      this.#bytesAppended += writer.length;
+      const bytes = await this.#writeFrame(hardState, entries, snapshotIndex);
+      const { segment } = this.#active;
+      this.#bytesAppended += bytes;
       this.#hardState = hardState;
       segment.lastIndex = entries.at(-1)?.index ?? segment.lastIndex;
     });
   }
 
-  /** Deletes the segments that have no entries after `index`. A crash partway through leaves no gaps. */
-  async dropUpTo(index: number): Promise<void> {
+  /**
+   * Drops the segments that have no entries after `index`. A crash partway through leaves no gaps. With `recycles`, their
+   * files are kept for new segments until the next call, so the log's peak size does not grow.
+   */
+  async dropUpTo(index: number, { recycles = true } = {}): Promise<void> {
     await this.#exclusively(async () => {
-      // The active segment cannot be deleted, so rotate it now if it is more than half full.
-      if (this.#active.end > (this.#options.segmentSizeBytes ?? segmentSizeBytesDefault) / 2)
-        await this.#startSegment();
+      // The active segment cannot be dropped, so rotate it now if it is more than half full.
+      if (this.#active.end > this.#segmentSizeBytes / 2) await this.#startSegment();
       this.#bytesAppended = 0;
+      await this.#deleteRecyclable();
       const { disk, directory } = this.#options;
       while (this.#segments.length > 1 && this.#segments[0]!.lastIndex <= index) {
-        await removeIfPresent(disk, this.#segments.shift()!.path);
-        // Sync after each deletion, oldest first, so that a crash cannot leave a gap.
+        const { path, isSuspect } = this.#segments.shift()!;
+        if (isSuspect || !recycles) await removeIfPresent(disk, path);
+        else {
+          await disk.rename(path, path + recyclableSuffix).catch(ignoreNotFound);
+          this.#recyclable.push(path + recyclableSuffix);
+        }
+        // Sync after each segment, oldest first, so that a crash cannot leave a gap.
         await disk.syncDirectory(directory);
       }
     });
@@ -272,28 +280,42 @@ export class Wal {
     return this.#options.segmentSizeBytes ?? segmentSizeBytesDefault;
   }
 
-  async #startSegment(zeros?: string): Promise<void> {
+  async #deleteRecyclable(): Promise<void> {
+    for (const path of this.#recyclable.splice(0)) await removeIfPresent(this.#options.disk, path);
+  }
+
+  async #startSegment(existing?: string): Promise<void> {
     const old = this.#active;
-    const next = await createSegment(this.#options, this.#identity, this.#sequence, zeros);
+    const create = (path?: string) => createSegment(this.#options, this.#identity, this.#sequence, path);
+    const next = (await create(existing ?? this.#recyclable.pop()).catch(ignoreNotFound)) ?? (await create());
     old.segment.end = old.end;
     this.#active = next;
     this.#segments.push(next.segment);
     await seal(old, this.#sequence);
     await old.file.close();
-    // Start each segment with the hard state, because earlier segments may be deleted.
-    const writer = this.#writer;
-    writer.clear();
-    const run = this.#run;
+    // Start each segment with the hard state, because earlier segments may be dropped.
     this.#notedRun = 0;
-    writeFrame(writer, { seed: next.header.seed, sequence: this.#sequence }, (payload) => {
-      writePayload(payload, this.#hardState, [], undefined);
+    await this.#writeFrame(this.#hardState, []);
+  }
+
+  /** Returns the frame's size, once it is durable. */
+  async #writeFrame(hardState: HardState, entries: readonly Entry[], snapshotIndex?: number): Promise<number> {
+    const { file, header, end } = this.#active;
+    const writer = this.#writer;
+    const run = this.#run;
+    writer.clear();
+    writeFrame(writer, { seed: header.seed, sequence: this.#sequence }, (payload) => {
+      writePayload(payload, hardState, entries, snapshotIndex);
       this.#noteRun(payload);
     });
-    await next.file.write(next.end, writer.view());
-    await next.file.sync();
+    const bytes = writer.length;
+    writeEndMark(writer, { seed: header.seed, sequence: this.#sequence + 1 });
+    await file.write(end, writer.view());
+    await file.sync();
     this.#notedRun = run;
-    next.end += writer.length;
     this.#sequence++;
+    this.#active.end += bytes;
+    return bytes;
   }
 
   #noteRun(payload: ByteWriter): void {
@@ -315,6 +337,7 @@ export class Wal {
 
 interface Found {
   readonly segments: Segment[];
+  readonly recyclable: string[];
   readonly active: ActiveSegment;
   readonly sequence: number;
   /** Highest recorded run number, or 0. */
@@ -417,16 +440,31 @@ class LogReader {
     this.entries.length = Math.max(0, keep);
   }
 
-  /** Zeroes a torn frame, so that its remains never follow a later frame. */
-  async #cutTail(active: ActiveSegment, bytes: Uint8Array): Promise<void> {
-    let last = bytes.length;
-    while (last > active.end && bytes[last - 1] === 0) last--;
-    if (last === active.end) return;
+  /** Overwrites the header of a torn frame, so that its remains are never read as a frame. */
+  async #cutTail({ file, header, end }: ActiveSegment, bytes: Uint8Array): Promise<void> {
+    const next = { seed: header.seed, sequence: this.sequence };
+    if (readFrame(bytes, end, endMarkOf(next)) !== undefined) return;
     this.isTorn = true;
     await new BootRecord(this.#options).remove();
-    await active.file.write(active.end, new Uint8Array(last - active.end));
-    await active.file.sync();
+    const writer = new ByteWriter();
+    writeEndMark(writer, next);
+    await file.write(end, writer.view());
+    await file.sync();
   }
+}
+
+interface FrameId {
+  readonly seed: number;
+  readonly sequence: number;
+}
+
+/** The end mark is an empty frame in the place of frame `next`. Its sequence number is one below a seal's. */
+const endMarkOf = (next: FrameId): FrameId => ({ seed: next.seed, sequence: next.sequence - 2 });
+
+const writeEndMark = (writer: ByteWriter, next: FrameId): void => writeFrame(writer, endMarkOf(next), () => undefined);
+
+function ignoreNotFound(error: unknown): undefined {
+  if (!isNotFoundError(error)) throw error;
 }
 
 /** Tolerates a full or damaged disk, because leaving a bad segment is how the log is repaired. */
@@ -442,7 +480,7 @@ async function seal({ file, header, end }: ActiveSegment, nextSequence: number):
 }
 
 /** `end` is the offset past the segment's last frame, and `next` identifies the frame that would follow it. */
-export const isSealed = (bytes: Uint8Array, end: number, next: { seed: number; sequence: number }): boolean =>
+export const isSealed = (bytes: Uint8Array, end: number, next: FrameId): boolean =>
   readFrame(bytes, end, { ...next, sequence: next.sequence - 1 }) !== undefined;
 
 export const describeLostSuccessor = (path: string): string => `the segment after ${path} is missing`;
@@ -450,29 +488,29 @@ export const describeLostSuccessor = (path: string): string => `the segment afte
 const firstSequenceOf = (path: string): number => Number.parseInt(path.slice(path.lastIndexOf("/") + 1), 16);
 
 export const walSegmentPattern = /^[0-9a-f]{16}\.log$/;
+const recyclableSuffix = ".recyclable";
 
 /**
- * A segment is written under a temporary name and renamed, so that every segment has a complete header. `zeros` is an
- * existing file that becomes the segment.
+ * A segment is written under a temporary name and renamed, so that every segment has a complete header. `existing` is
+ * a file that becomes the segment.
  */
 async function createSegment(
   options: WalOptions,
   identity: MemberIdentity,
   sequence: number,
-  zeros?: string,
+  existing?: string,
 ): Promise<ActiveSegment> {
   const { disk, directory, randomSeed } = options;
   const path = `${directory}/${sequence.toString(16).padStart(16, "0")}.log`;
   const header: FileHeader = { type: "log", ...identity, seed: randomSeed() };
   const writer = new ByteWriter();
   writeFileHeader(writer, header);
-  const temporary = zeros ?? `${path}.tmp`;
-  const file = zeros === undefined ? await disk.create(temporary) : await disk.open(zeros);
+  const end = writer.length;
+  writeEndMark(writer, { seed: header.seed, sequence });
+  const temporary = existing ?? `${path}.tmp`;
+  const file = await (existing === undefined ? disk.create(temporary) : disk.open(existing));
   try {
-    // An earlier attempt may have left a longer header.
-    const start = new Uint8Array(headerReserveBytes);
-    start.set(writer.view());
-    await file.write(0, start);
+    await file.write(0, writer.view());
     await growZeros(file, Math.max(file.sizeBytes, growthMinBytes));
   } catch (error) {
     await file.close();
@@ -480,7 +518,7 @@ async function createSegment(
   }
   await disk.rename(temporary, path);
   await disk.syncDirectory(directory);
-  return { segment: { path, lastIndex: 0 }, file, header, end: writer.length };
+  return { segment: { path, lastIndex: 0 }, file, header, end };
 }
 
 async function growZeros(file: DiskFile, sizeBytes: number): Promise<void> {
@@ -489,7 +527,7 @@ async function growZeros(file: DiskFile, sizeBytes: number): Promise<void> {
 }
 
 function frameSizeMax(payloadBytes: number): number {
-  return frameHeaderBytes + frameAlignment + 64 + payloadBytes;
+  return 2 * frameHeaderBytes + frameAlignment + 64 + payloadBytes;
 }
 
 /** Types of the optional records that follow a frame's entries. */
