@@ -25,7 +25,7 @@ export const formatVersions = {
   clusterRecord: only(1),
   keyRing: only(2),
   // On the wire.
-  raftPeers: only(2),
+  raftPeers: only(3),
   clusterApi: only(1),
   joinResponse: only(2),
   controlSocket: only(1),

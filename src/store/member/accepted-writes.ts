@@ -5,6 +5,7 @@ import type { AcceptedWrites } from "./consensus/log-writer.ts";
 export function isWriteAccepted(command: StoreCommand, accepted: AcceptedWrites): boolean {
   if (accepted === "all" || command.type === "compact" || command.type === "leaseRevoke") return true;
   if (command.type === "leaseGrant") return false;
+  if (command.type === "overwrite") return accepted === "changes";
   const { compare, success, failure } = command.request;
   if (accepted === "deletions") return ![...success, ...failure].some(puts);
   // A create is recognized by its comparison that the key does not exist.

@@ -1,12 +1,12 @@
 /**
- * Binary encoding of commands and key-values, version 1. A command whose meaning changes gets a new type number, so
+ * Binary encoding of commands and key-values. A command whose meaning changes gets a new type number, so
  * that old logs stay readable. Optional fields are flagged by a bit in the preceding byte.
  */
 import { unreachable } from "#lib/base/index.ts";
 import type { StoreCommand, Compare, KeyValue, Op, StorageEvent, TxnRequest } from "#store/mvcc/index.ts";
 import { ByteReader, ByteWriter, FormatError } from "./bytes.ts";
 
-const commandTypes = ["txn", "leaseGrant", "leaseRevoke", "compact"] as const;
+const commandTypes = ["txn", "leaseGrant", "leaseRevoke", "compact", "overwrite"] as const;
 const opTypes = ["range", "put", "delete", "txn"] as const;
 const targets = ["version", "createRevision", "modRevision", "lease", "value"] as const;
 const results = ["=", "!=", "<", ">"] as const;
@@ -32,6 +32,15 @@ export function encodeCommand(command: StoreCommand): Uint8Array {
     case "compact":
       scratch.integer(command.revision);
       break;
+    case "overwrite":
+      scratch.string(command.key);
+      scratch.integer(command.modRevision);
+      scratch.integer(command.parts.length);
+      for (const { offset, bytes } of command.parts) {
+        scratch.integer(offset);
+        scratch.bytes(bytes);
+      }
+      break;
     default:
       unreachable(command);
   }
@@ -56,6 +65,10 @@ function readCommand(reader: ByteReader): StoreCommand {
       return { type, id: reader.integer() };
     case "compact":
       return { type, revision: reader.integer() };
+    case "overwrite": {
+      const readPart = () => ({ offset: reader.integer(), bytes: reader.view() });
+      return { type, key: reader.string(), modRevision: reader.integer(), parts: readList(reader, readPart) };
+    }
     default:
       return unreachable(type);
   }

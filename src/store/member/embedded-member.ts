@@ -6,7 +6,7 @@ import { AssertionError, unreachable } from "#lib/base/index.ts";
 import type { HistogramData } from "#lib/metrics/index.ts";
 import { isMembershipOf } from "#store/raft/index.ts";
 import type { Configuration, LostEntryRange, MemberId, Membership, SnapshotMeta } from "#store/raft/index.ts";
-import { Replica, StorageError, Store } from "#store/mvcc/index.ts";
+import { overwriteOf, Replica, StorageError, Store } from "#store/mvcc/index.ts";
 import type { ApplyResult, StoreCommand, LeaseReader, Storage } from "#store/mvcc/index.ts";
 import { isWriteAccepted } from "./accepted-writes.ts";
 import { decodeCommand, encodeCommand } from "./command-codec.ts";
@@ -55,6 +55,8 @@ const snapshotLogBytesDefault = 16 * 1024 * 1024;
  * startup.
  */
 const logSurplusBytesMax = 128 * 1024 * 1024;
+/** An entry needs about this much memory, and as long to replay, however few bytes it has in the log. */
+const entryWeightBytes = 256;
 const oldLog = { bytesMin: 4 * 1024 * 1024, ageMs: 2 * 60_000 };
 
 export class EmbeddedMember implements Member {
@@ -273,7 +275,9 @@ export class EmbeddedMember implements Member {
     // With peers, a full local disk does not block writes, because the other members may have space.
     const { isSoleVoter, acceptedWrites } = this.#consensus;
     if (isSoleVoter && !isWriteAccepted(command, acceptedWrites)) return Promise.reject(refusal("NoSpace"));
-    const data = encodeCommand(command);
+    // This member applies its own command as it is, because the caller needs the response.
+    const overwrite = command.type === "txn" ? overwriteOf(command.request, (key) => this.#store.get(key)) : undefined;
+    const data = encodeCommand(overwrite ?? command);
     return new Promise((resolve, reject) => {
       const id = this.#proposals.add({ command, bytes: data.length, resolve, reject });
       if (command.type === "txn" && command.request.isDeferrable) {
@@ -461,9 +465,14 @@ export class EmbeddedMember implements Member {
 
   #considerSnapshot(): void {
     if (this.#snapshotRunning !== undefined || this.#closing !== undefined || this.#failure !== undefined) return;
-    const isDue = this.#consensus.logBytes >= this.#logBytesMax || this.#isSnapshotWanted || this.#isLogOld();
+    const isDue = this.#logWeightBytes >= this.#logBytesMax || this.#isSnapshotWanted || this.#isLogOld();
     if (!isDue || this.#applied.index <= this.#snapshotIndex) return;
     this.#beginSnapshot();
+  }
+
+  get #logWeightBytes(): number {
+    const entries = this.#applied.index - this.#snapshotIndex;
+    return Math.max(this.#consensus.logBytes, entries * entryWeightBytes);
   }
 
   #beginSnapshot(): void {
@@ -489,10 +498,9 @@ export class EmbeddedMember implements Member {
    * hours.
    */
   #isLogOld(): boolean {
-    const { isSoleVoter, logBytes } = this.#consensus;
     // Wait until the log is at least as large as the state, so that snapshots at most double the bytes written.
     const stateBytes = this.#store.valueBytes + this.#store.historyBytes;
-    if (isSoleVoter || logBytes < Math.max(oldLog.bytesMin, stateBytes)) return false;
+    if (this.#consensus.isSoleVoter || this.#logWeightBytes < Math.max(oldLog.bytesMin, stateBytes)) return false;
     return this.#options.world.clock.monotonicMs() - this.#snapshotBeganMs >= oldLog.ageMs;
   }
 

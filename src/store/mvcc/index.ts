@@ -4,6 +4,7 @@ export type { LeaderKey } from "./leader-key.ts";
 export { createMemoryStorage } from "./memory-storage.ts";
 export type { MemoryStorage } from "./memory-storage.ts";
 export { OrderedIndex } from "./ordered-index.ts";
+export { overwriteOf } from "./overwrite.ts";
 export { Replica, requestSizeMaxBytes } from "./replica.ts";
 export type { ReplicaOptions } from "./replica.ts";
 export { StorageError } from "./storage.ts";

@@ -16,6 +16,7 @@ import { addDigest, digestOfKeyValue, digestOfNumbers, removeDigest } from "./di
 import { EventLog } from "./event-log.ts";
 import { keyIntervalOf, isSingleKey } from "./interval.ts";
 import { OrderedIndex } from "./ordered-index.ts";
+import { applyOverwrite, type Overwrite } from "./overwrite.ts";
 import { StorageError } from "./storage.ts";
 import type {
   Compare,
@@ -155,6 +156,9 @@ export class Store {
         case "compact":
           this.#compact(command.revision);
           return { type: "done", events: noEvents, revision: this.revision };
+        case "overwrite":
+          this.#overwrite(command);
+          return { type: "done", events: this.#commit(), revision: this.revision };
         default:
           return unreachable(command);
       }
@@ -361,6 +365,12 @@ export class Store {
     };
     this.#change(kv);
     return previous !== undefined && op.prevKv ? { type: "put", prevKv: previous } : { type: "put" };
+  }
+
+  #overwrite(command: Overwrite): void {
+    const old = this.get(command.key);
+    if (old?.modRevision !== command.modRevision) return;
+    this.#put({ type: "put", key: old.key, value: applyOverwrite(old.value, command), ignoreLease: true });
   }
 
   #delete(op: Op & { readonly type: "delete" }): OpResponse {
