@@ -107,8 +107,7 @@ async function codeFlags({ platform, isBytecode }: CompileOptions): Promise<read
   if (platform && (platform.os !== process.platform || platform.cpu !== process.arch))
     return [...bytecode, `--target=${platform.bunTarget}`, `--compile-executable-path=${await ensureBun(platform)}`];
   if (isBytecode || process.platform !== "linux") return bytecode;
-  const { compileSpawnCode } = await import("#node/runtime/embedded/shim/spawn-code.ts");
-  return ["--aot", `--define=KUBUN_SPAWN_CODE="${compileSpawnCode().toHex()}"`];
+  return ["--aot"];
 }
 
 /**

@@ -128,7 +128,8 @@ export function bindWithAttributes(source: string | number, target: string, attr
   }
 }
 
-function setMountAttributes(fd: number, what: string, attributes: MountAttributes, flags: number): void {
+/** `fd` is a mount, which may be detached. */
+export function setMountAttributes(fd: number, what: string, attributes: MountAttributes, flags: number): void {
   const arena = new Arena();
   const { set, propagation, userNamespace } = attributes;
   const all = userNamespace === undefined ? set : set | MOUNT_ATTR.IDMAP;

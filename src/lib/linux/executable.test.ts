@@ -1,11 +1,10 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { runnerFor } from "#test/support/emulators.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
 import { cannotRun } from "#test/support/skip.ts";
 import { assembleExecutable, type SyscallInstruction } from "./executable.ts";
-
-const emulators = { x64: "qemu-x86_64-static", arm64: "qemu-aarch64-static" };
 
 /** Copies its input over the first bytes of its data, prints the data, and exits with a code from the input. */
 const calls: readonly SyscallInstruction[] = [
@@ -15,10 +14,9 @@ const calls: readonly SyscallInstruction[] = [
 ];
 
 for (const architecture of ["x64", "arm64"] as const) {
-  const emulator = Bun.which(emulators[architecture]);
-  const runner = process.arch === architecture ? [] : emulator && [emulator];
+  const runner = runnerFor(architecture);
   test.skipIf(cannotRun(!runner && "QEMU for the other architecture is not installed"))(
-    `an executable for ${architecture} runs (on other CPUs, under ${emulators[architecture]})`,
+    `an executable for ${architecture} runs (on other CPUs, under QEMU)`,
     () => {
       const path = join(testDirectory("/var/tmp"), "program");
       writeFileSync(path, assembleExecutable(architecture, calls, Buffer.from("....hello")), { mode: 0o755 });

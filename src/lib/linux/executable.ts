@@ -15,14 +15,23 @@ export type SyscallOperand =
 /** Omitted operands are 0. */
 export type SyscallInstruction = readonly [SystemCall, ...SyscallOperand[]];
 
+/** Machine code that runs after the calls, instead of the exit. It must be position-independent. */
+export interface Continuation {
+  /** The initial 32-bit values, by register number. */
+  readonly registers: ReadonlyMap<number, number>;
+  readonly code: Uint8Array;
+}
+
 /** `data` is the initial content of the memory that the calls may read and write. */
 export function assembleExecutable(
   architecture: Architecture,
   calls: readonly SyscallInstruction[],
   data: Uint8Array,
+  continuation?: Continuation,
 ): Uint8Array {
   const machine = machines[architecture];
-  const code = [...calls, ["exit_group"] satisfies SyscallInstruction].flatMap(([call, ...operands]) => [
+  const all: readonly SyscallInstruction[] = continuation ? calls : [...calls, ["exit_group"]];
+  const code = all.flatMap(([call, ...operands]) => [
     ...machine.registers.flatMap((register, index) => {
       const operand = operands[index] ?? 0;
       if (typeof operand === "number") return machine.set(register, operand);
@@ -31,6 +40,8 @@ export function assembleExecutable(
     }),
     ...machine.call(systemCallNumberOn(architecture, call)),
   ]);
+  for (const [register, value] of continuation?.registers ?? []) code.push(...machine.set(register, value));
+  code.push(...(continuation?.code ?? []));
   return link(machine.elfNumber, code, data);
 }
 

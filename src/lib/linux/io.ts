@@ -23,6 +23,7 @@ export {
   removeUnmounted,
   removeUnmountedSync,
 } from "./remove-tree.ts";
+export { posixSpawn } from "./posix-spawn.ts";
 export { enterSandbox } from "./sandbox.ts";
 export * from "./sockets.ts";
 export * from "./system-call.ts";

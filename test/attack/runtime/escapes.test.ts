@@ -21,6 +21,7 @@ import {
 } from "../../conformance/runtime/contract.ts";
 import { createEmbeddedHarness, type EmbeddedHarness, testImage } from "../../conformance/runtime/embedded-harness.ts";
 import { containersSkipReason } from "../../conformance/runtime/packages.ts";
+import { processes } from "../../e2e/node-inspection.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
 
@@ -311,10 +312,14 @@ describe("descriptors and processes of the runtime", () => {
 
   attack("a container that executes the runtime's binary cannot change it (runc CVE-2019-5736)", async (context) => {
     const libraries = ["/lib", "/lib64", "/usr/lib"].filter((path) => fs.existsSync(path));
-    const script = `const fs = require("fs");
-      try { fs.chmodSync("/proc/self/exe", fs.statSync("/proc/self/exe").mode) } catch ({ code }) { console.log(code) }`;
     const mounts = libraries.map((path) => ({ ...volume(path, path), readOnly: true }));
-    expect(await outcomeOf(context, { mounts, command: ["/proc/self/exe", "-e", script] })).toBe("EROFS\n");
+    expect(await outcomeOf(context, { mounts, command: ["/proc/self/exe", "-e", "console.log('agent')"] })).toBe("");
+
+    // The launcher exits too soon for an attacker in a test, so the host uses the same mount.
+    const shim = processes().find(({ command }) => command.includes(` shim ${embedded.directory}`))!;
+    const paths = fs.readdirSync(`/proc/${shim.pid}/fd`).map((fd) => `/proc/${shim.pid}/fd/${fd}/launcher`);
+    const launcher = paths.find((path) => fs.existsSync(path))!;
+    expect(() => fs.chmodSync(launcher, fs.statSync(launcher).mode)).toThrow("EROFS");
   });
 
   attack("with SYS_PTRACE, the pause process offers no file and no capability of the node", async (context) => {

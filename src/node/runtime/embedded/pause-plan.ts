@@ -4,7 +4,7 @@ import type { SandboxConfig } from "../types.ts";
 import { seccompFilterStep } from "./execve-plan.ts";
 import { planHelperExec } from "./helper-exec.ts";
 import { buildDefaultFilter } from "./seccomp/default-filter.ts";
-import { resetSignals, step, waitAtBarrier, type SyscallStep, writeKernelFile } from "./steps.ts";
+import { forkSiblingAndExit, resetSignals, step, waitAtBarrier, type SyscallStep, writeKernelFile } from "./steps.ts";
 import { becomeRoot, idsPerSandbox } from "./user-namespace.ts";
 
 /**
@@ -15,6 +15,7 @@ export const pauseFds = { lifeline: 3, lifelineEnd: 4, fence: 5 } as const;
 
 export interface PausePlan {
   readonly config: SandboxConfig;
+  readonly statusFd: number;
   /** An open descriptor of `pauseProgram`. */
   readonly program: number;
   /** The sandbox's directory, which is shown in the process list. */
@@ -29,9 +30,10 @@ export interface PausePlan {
   readonly hostGidMax?: number | undefined;
 }
 
-/** The process must be created with `pauseCloneFlags`. */
+/** Reports the PID of the pause process. */
 export function planPause({
   config,
+  statusFd,
   program,
   directory,
   gate,
@@ -42,6 +44,7 @@ export function planPause({
 }: PausePlan): readonly SyscallStep[] {
   const isVisible = emptyRoot !== undefined;
   return [
+    ...forkSiblingAndExit(pauseCloneFlags(config), statusFd),
     ...waitAtBarrier(gate, "wait for the shim"),
     ...(config.hostUsers ? [] : becomeRoot),
     step("unshare", "create namespaces", [sandboxNamespaces(config)]),
@@ -75,7 +78,7 @@ function confine(emptyRoot: number, architecture: Architecture): SyscallStep[] {
 
 export const sharesPidNamespace = (config: SandboxConfig): boolean => config.shareProcessNamespace && !config.hostPid;
 
-export const pauseCloneFlags = (config: SandboxConfig): number =>
+const pauseCloneFlags = (config: SandboxConfig): number =>
   (config.hostUsers ? 0 : CLONE.NEWUSER) | (sharesPidNamespace(config) ? CLONE.NEWPID : 0);
 
 const sandboxNamespaces = (config: SandboxConfig): number =>

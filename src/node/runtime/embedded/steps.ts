@@ -87,7 +87,7 @@ export function writeKernelFile(
   return [open, step("write", what, [fd, value, Buffer.byteLength(value)], tolerate), close(fd)];
 }
 
-/** Replaces the step index in a report to the shim, and indicates that the second word is a PID. */
+/** Replaces the step's address in a report to the shim, and indicates that the second word is a PID. */
 export const pidReportTag = -1;
 /** Indicates that the process has reached its gate. */
 export const barrierReportTag = -2;

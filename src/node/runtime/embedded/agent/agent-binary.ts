@@ -1,9 +1,8 @@
 /**
  * Gives the shim a read-only view of the agent binary.
  *
- * Until its execve, a container's process runs the agent binary, and `/proc/<pid>/exe` points to that binary. Through a
- * read-only mount, that path cannot be opened for writing, whatever the container's privileges. This blocks attacks
- * like CVE-2019-5736.
+ * A privileged container in the host's PID namespace can open the shim's `/proc/<pid>/exe`. Through a read-only mount,
+ * that path cannot be opened for writing.
  */
 import { closeSync, openSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";

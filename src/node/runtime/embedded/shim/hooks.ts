@@ -46,10 +46,7 @@ async function runHook(hook: ContainerHook, pid: number, options: HookOptions): 
     writeSync(stdin!, JSON.stringify(state));
     const plan = { mountNamespace, host, rootDirectory: join(directory, "root"), stdio: child, hook };
     const steps = (statusFd: number) => planHook({ ...plan, statusFd });
-    const { pid: hookPid, exited } = await children.start(
-      pause.inside({ cloneFlags: 0, files: [...own], steps }),
-      hook.path,
-    );
+    const { pid: hookPid, exited } = await children.start(pause.inside({ files: [...own], steps }), hook.path);
     close();
     // Kills the hook's whole process group: a surviving child would keep the output pipe open.
     const end = () => kill(-hookPid, signals.SIGKILL);

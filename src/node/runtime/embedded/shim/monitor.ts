@@ -144,7 +144,7 @@ async function run(start: MonitorStartOptions, own: OwnFiles, lifelineEnd: numbe
       ...start.steps({ statusFd, pidFile: own.record, gate }),
     ];
     const used = [program, pidNamespace, gate, ...Object.values(files), ...start.files];
-    spawned = spawnProgram(pause.inside({ cloneFlags: 0, files: used, steps }));
+    spawned = spawnProgram(pause.inside({ files: used, steps }));
   } finally {
     closeSync(lifelineEnd);
   }

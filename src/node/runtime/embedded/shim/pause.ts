@@ -15,7 +15,7 @@ import {
 } from "#lib/linux/io.ts";
 import { readJsonFile } from "#lib/base/io.ts";
 import { RuntimeError } from "../../types.ts";
-import { enterSandbox, pauseCloneFlags, pauseFds, planPause, sharesPidNamespace } from "../pause-plan.ts";
+import { enterSandbox, pauseFds, planPause, sharesPidNamespace } from "../pause-plan.ts";
 import { type RuntimePaths, pauseRecordPath, sandboxPath, type SandboxRecord } from "../records.ts";
 import { barrierReleaseMessage } from "../steps.ts";
 import { idMap, type UserNamespace } from "../user-namespace.ts";
@@ -23,7 +23,7 @@ import { writeJson } from "../files.ts";
 import { createFence } from "./fence.ts";
 import { waitForPipeEof } from "./pump.ts";
 import { closeFds, startFailure } from "./shim-process.ts";
-import { type SpawnOptions, spawnProgram } from "./spawn.ts";
+import { type SpawnOptions, spawnProgram, type StepFailure } from "./spawn.ts";
 
 export class PauseProcess {
   /** A pidfd of the process. */
@@ -58,18 +58,19 @@ export class PauseProcess {
       const hostIds = hostUserNamespace();
       const hostGidMax = hostIds && highestMappedId(hostIds.gid);
       const plan = { config, program, directory: sandboxPath(paths, id), gate, files, emptyRoot, hostGidMax };
-      const { pid, started } = spawnProgram({
-        cloneFlags: pauseCloneFlags(config),
+      const { reportedPid, started } = spawnProgram({
         files: [program, gate, emptyRoot, ...Object.values(files)],
-        steps: () => planPause({ ...plan, architecture: architecture() }),
+        steps: (statusFd) => planPause({ ...plan, statusFd, architecture: architecture() }),
       });
+      const pid = await reportedPid;
+      if (pid === undefined) throw creationFailure(await started);
       if (hostId !== undefined)
         for (const ids of ["uid", "gid"]) writeFileSync(`/proc/${pid}/${ids}_map`, idMap(hostId));
       // Record the process before opening the gate, so that no process leaks if the shim is killed.
       writeJson(pauseRecordPath(paths, id), identifyProcess(pid));
       writeSync(opener, barrierReleaseMessage);
       const failure = await started;
-      if (failure) throw new RuntimeError("CreateFailed", startFailure(failure, "/pause").message);
+      if (failure) throw creationFailure(failure);
     } finally {
       closeFds(opened);
     }
@@ -112,9 +113,8 @@ export class PauseProcess {
   }
 
   /** Wraps a program so that it runs inside the sandbox. Its steps may use this object's descriptors. */
-  inside({ cloneFlags, files, steps }: SpawnOptions): SpawnOptions {
+  inside({ files, steps }: SpawnOptions): SpawnOptions {
     return {
-      cloneFlags,
       files: [...files, this.handle, this.users?.namespace],
       steps: (statusFd) => [...enterSandbox(this.#sandbox.config, this.handle), ...steps(statusFd)],
     };
@@ -132,3 +132,6 @@ export class PauseProcess {
 }
 
 const createEmptyRoot = (): number => createFileSystem("tmpfs", { mode: "555" }, MOUNT_ATTR.RDONLY);
+
+const creationFailure = (failure: StepFailure | undefined): RuntimeError =>
+  new RuntimeError("CreateFailed", failure ? startFailure(failure, "/pause").message : "the pause process was killed");

@@ -199,7 +199,7 @@ export class ShimContainer {
     const { cgroups } = this.#context;
     const files = cgroups ? openCgroupProcs(cgroups, this.#cgroup) : [];
     try {
-      await spawnProgram({ cloneFlags: 0, files, steps: () => planVolumeCheck(files, paths) }).started;
+      await spawnProgram({ files, steps: () => planVolumeCheck(files, paths) }).started;
     } finally {
       closeFds(files);
     }
@@ -497,7 +497,7 @@ export class ShimContainer {
       const namespace = (kind: string) => openFile(`${root}/ns/${kind}`);
       const namespaces = { pid: namespace("pid"), mnt: namespace("mnt"), cgroup: cgroups && namespace("cgroup") };
       const steps = (statusFd: number) => planExec({ ...process, process: spec, statusFd, namespaces, users });
-      const program = pause.inside({ cloneFlags: 0, files: [...opened, ...stdio.child], steps });
+      const program = pause.inside({ files: [...opened, ...stdio.child], steps });
       const { pid, exited } = await children.start(program, request.command[0] ?? "");
       closeStdio(stdio, "child");
       serveSession({ connection, stdio, pid, exited });

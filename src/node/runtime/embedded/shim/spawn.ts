@@ -1,17 +1,30 @@
 /**
- * Runs a *program*, a list of system calls that ends with execve, in a forked child.
+ * Runs a *program*, a list of system calls that ends with execve, in a new process.
  *
- * Between fork and execve, a multithreaded process may only make plain system calls, so JavaScript cannot run there.
- * TypeScript therefore plans everything as data before the fork, and the child runs thirty lines of C that execute the
- * list (spawn-code.ts). No helper process is needed, and plans can be tested without starting anything.
+ * A multithreaded process cannot enter most namespaces, and JavaScript cannot run between fork and execve. TypeScript
+ * therefore plans everything as data, which the launcher executes. Plans can be tested without starting anything.
  */
-import { dlopen, ptr } from "bun:ffi";
-import { closeSync } from "node:fs";
-import { duplicateFd, pipe, Arena, SystemCallError, systemCallNumber } from "#lib/linux/io.ts";
-import { errnos, SIGCHLD } from "#lib/linux/index.ts";
-import { type SyscallArgument, closeFdsExcept, barrierReportTag, pidReportTag, type SyscallStep } from "../steps.ts";
+import { closeSync, writeFileSync } from "node:fs";
+import {
+  architecture,
+  createFileSystem,
+  createMemfd,
+  duplicateFd,
+  pipe,
+  posixSpawn,
+  setMountAttributes,
+} from "#lib/linux/io.ts";
+import { MOUNT_ATTR, PR } from "#lib/linux/index.ts";
 import { dynamicFdMin } from "../helper-exec.ts";
-import { loadSpawnFunction, type SpawnFunction, spawnStepsMax } from "./spawn-code.ts";
+import { encodeImage, launcherProgram, stepIndexOf } from "../launcher.ts";
+import {
+  barrierReportTag,
+  closeFdsExcept,
+  markFdsCloseOnExec,
+  pidReportTag,
+  step,
+  type SyscallStep,
+} from "../steps.ts";
 
 export interface SpawnOptions {
   /**
@@ -19,12 +32,7 @@ export interface SpawnOptions {
    * execve.
    */
   readonly steps: (statusFd: number) => readonly SyscallStep[];
-  /** The namespaces to create for the child (CLONE.NEW…). */
-  readonly cloneFlags: number;
-  /**
-   * The descriptors that the steps use. The child first closes all other descriptors, because those belong to other
-   * pods.
-   */
+  /** The descriptors that the steps use. The child gets no others. */
   readonly files: readonly (number | undefined)[];
 }
 
@@ -44,53 +52,44 @@ export interface StepFailure {
   readonly errno: number;
 }
 
-/** The layout of `struct step` in spawn-code.ts, in words. */
-const offsets = { args: 1, references: 7, tolerate: 8, skip: 9 } as const;
-const wordsPerStep = 10;
-const argumentsMax = 6;
+const stepsMax = 16_384;
 
-let compiled: SpawnFunction | undefined;
-let libcFunctions: readonly bigint[] | undefined;
+let launcherPath: string | undefined;
 
-/** Returns the address of a function of the C library in this process. */
-function addressOf(name: string): bigint {
-  const { symbols } = dlopen("libdl.so.2", { dlsym: { args: ["ptr", "cstring"], returns: "u64" } });
-  return BigInt(symbols.dlsym(null, Buffer.from(`${name}\0`)));
+/** Puts the launcher in memory, because exec probes must work on a full disk. No container can write to that mount. */
+function installLauncher(): string {
+  const mount = createFileSystem("tmpfs", { mode: "700" }, 0);
+  const path = `/proc/self/fd/${mount}/launcher`;
+  writeFileSync(path, launcherProgram(architecture()), { mode: 0o100 });
+  setMountAttributes(mount, "protect the launcher", { set: MOUNT_ATTR.RDONLY, propagation: 0 }, 0);
+  return path;
 }
 
-/** Starts the program with all signals blocked. Throws only when the fork fails. The caller must reap the child. */
+/** Starts the program with all signals blocked. Throws only if no process was created. The caller must reap it. */
 export function spawnProgram(options: SpawnOptions): SpawnedProcess {
-  compiled ??= loadSpawnFunction();
-  libcFunctions ??= ["syscall", "__errno_location"].map(addressOf);
-  const arena = new Arena();
+  launcherPath ??= installLauncher();
+  using stack = new DisposableStack();
   const [statusRead, low] = pipe();
-  let statusWrite = low;
+  stack.adopt(low, closeSync);
   try {
-    statusWrite = duplicateFd(low, dynamicFdMin);
-    closeSync(low);
+    const statusWrite = stack.adopt(duplicateFd(low, dynamicFdMin), closeSync);
     const kept = [statusWrite, ...options.files.filter((fd) => fd !== undefined)];
-    const steps = [...closeFdsExcept(kept), ...options.steps(statusWrite)];
-    if (steps.length > spawnStepsMax)
-      throw new Error(`a program has at most ${spawnStepsMax} steps, this has ${steps.length}`);
-    const request = BigInt64Array.from([
-      arena.bytes(encodeSteps(steps, arena)),
-      BigInt(steps.length),
-      BigInt(options.cloneFlags | SIGCHLD),
-      BigInt(statusWrite),
-      ...(["write", "exit_group", "clone", "rt_sigprocmask"] as const).map((call) => BigInt(systemCallNumber(call))),
-      ...libcFunctions,
-    ]);
-    const pid = Number(compiled(ptr(request)));
-    if (pid < 0) throw new SystemCallError("clone", -pid);
+    const steps = [
+      step("prctl", "forbid tracing", [PR.SET_DUMPABLE, 0, 0, 0, 0]),
+      ...closeFdsExcept(kept),
+      markFdsCloseOnExec,
+      ...options.steps(statusWrite),
+    ];
+    if (steps.length > stepsMax) throw new Error(`a program has at most ${stepsMax} steps, this has ${steps.length}`);
+    const image = stack.adopt(createMemfd("steps"), closeSync);
+    writeFileSync(image, encodeImage(architecture(), steps, statusWrite));
+    const pid = posixSpawn(launcherPath, new Map([[0, image], ...kept.map((fd) => [fd, fd] as const)]));
     const reports = readReports(statusRead);
     const started = reports.failure.then((failure) => failure && { ...failure, step: steps[failure.index] });
     return { pid, started, reportedPid: reports.pid, reachedGate: reports.gate };
   } catch (error) {
     closeSync(statusRead);
     throw error;
-  } finally {
-    closeSync(statusWrite);
-    arena.release();
   }
 }
 
@@ -113,7 +112,7 @@ function readReports(fd: number): Reports {
         const [first, second] = [...new BigInt64Array(rest.buffer, 0, 2)].map(Number) as [number, number];
         if (first === pidReportTag) pid.resolve(second);
         else if (first === barrierReportTag) gate.resolve(true);
-        else failure ??= { index: first, errno: second };
+        else failure ??= { index: stepIndexOf(first), errno: second };
       }
     }
     return failure;
@@ -124,35 +123,4 @@ function readReports(fd: number): Reports {
     closeSync(fd);
   });
   return { pid: pid.promise, gate: gate.promise, failure };
-}
-
-function encodeSteps(steps: readonly SyscallStep[], arena: Arena): BigInt64Array {
-  const indexes = new Map(steps.map((step, index) => [step, index]));
-  const words = new BigInt64Array(steps.length * wordsPerStep);
-  steps.forEach(({ call, args, tolerate, skip }, index) => {
-    if (args.length > argumentsMax) throw new Error(`${call} has more than ${argumentsMax} arguments`);
-    const start = index * wordsPerStep;
-    words[start] = BigInt(systemCallNumber(call));
-    args.forEach((argument, position) => {
-      words[start + offsets.args + position] = encodeArgument(argument, arena, indexes);
-      if (typeof argument === "object" && "resultOf" in argument)
-        words[start + offsets.references]! |= 1n << BigInt(position);
-    });
-    for (const name of tolerate ?? []) words[start + offsets.tolerate]! |= 1n << BigInt(errnos[name]);
-    if (skip) words[start + offsets.skip] = BigInt(skip);
-  });
-  return words;
-}
-
-function encodeArgument(argument: SyscallArgument, arena: Arena, indexes: ReadonlyMap<SyscallStep, number>): bigint {
-  if (typeof argument === "bigint") return argument;
-  if (typeof argument === "number") return BigInt(argument);
-  if (typeof argument === "string") return arena.string(argument);
-  if (argument instanceof Uint8Array) return arena.bytes(argument);
-  if ("words" in argument) {
-    return arena.words(argument.words.map((word) => encodeArgument(word, arena, indexes)));
-  }
-  const index = indexes.get(argument.resultOf);
-  if (index === undefined) throw new Error(`step refers to one that is not in the program: ${argument.resultOf.what}`);
-  return BigInt(index);
 }
