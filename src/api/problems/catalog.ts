@@ -16,6 +16,11 @@ export interface ProblemCatalog<State extends CoreClusterState = CoreClusterStat
   readonly sources: Readonly<Record<string, ProblemSource>>;
   /** Returns causes and consequences in one list, critical problems first. */
   find(state: State & LocalNodeState, observation: ProblemScanOptions): readonly Problem<Code>[];
+  /** Like `find`, but yields after each rule, so that the caller can let other work run. */
+  findInSteps(
+    state: State & LocalNodeState,
+    observation: ProblemScanOptions,
+  ): Generator<void, readonly Problem<Code>[]>;
   /** Returns the problems that no other problem explains, each with its consequences. */
   groupByCause(problems: readonly Problem[]): readonly RootCauseProblem[];
   /** Returns what is wrong and how to fix it, in English unless `texts` holds a translation. */
@@ -29,7 +34,13 @@ export function createProblemCatalog<State extends CoreClusterState, Code extend
   return {
     definitions,
     sources,
-    find: (state, observation) => runProblemRules(parts, state, observation),
+    find(state, observation) {
+      for (const steps = runProblemRules(parts, state, observation); ;) {
+        const { done, value } = steps.next();
+        if (done) return value;
+      }
+    },
+    findInSteps: (state, observation) => runProblemRules(parts, state, observation),
     groupByCause: (problems) => groupByRootCause(problems, definitions),
     // The timeline can hold codes from another version of kubun.
     explain: (problem, texts = definitions) =>

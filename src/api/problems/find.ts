@@ -41,12 +41,14 @@ const detailLengthMax = 5_000;
 /** For each rule. One object can have tens of thousands of faulty entries. */
 const reportsPerNamespaceMax = 1_000;
 
-/** Runs all rules and returns a flat list, critical problems first. Use `groupByRootCause` to group it. */
-export function runProblemRules<State extends CoreClusterState, Code extends string>(
+/**
+ * Runs all rules, and yields after each. Returns a flat list, critical problems first. Use `groupByRootCause` to group it.
+ */
+export function* runProblemRules<State extends CoreClusterState, Code extends string>(
   { definitions, rules, failureCode, withEffects }: RuleSet<State, Code>,
   state: State & LocalNodeState,
   observation: ProblemScanOptions,
-): readonly Problem<Code>[] {
+): Generator<void, readonly Problem<Code>[]> {
   const context = contextOf(state, observation);
   const isolation = new NamespaceIsolation(state);
   const problemOf = (report: ProblemReport<Code>): Problem<Code> => {
@@ -74,6 +76,7 @@ export function runProblemRules<State extends CoreClusterState, Code extends str
         .toArray();
     });
     for (const problem of found?.sort(byAge) ?? []) problems.set(problem.id, problem);
+    yield;
   }
   const sorted = [...problems.values()].sort(bySeverity);
   const explained = isolation.run((visible) => withEffects(sorted, visible)) ?? sorted;
@@ -113,14 +116,15 @@ function contextOf(
   { nowMs, graceMs = 30_000, namespace }: ProblemScanOptions,
 ): RuleContext {
   const ageMs = (time: string | undefined) => Math.max(0, nowMs - (parseTime(time) ?? nowMs));
-  const warnings = Map.groupBy(
-    events.filter(({ type }) => type === "Warning"),
-    involvedObjectIdOf,
-  );
+  const allWarnings = events.filter(({ type }) => type === "Warning");
+  const warnings = Map.groupBy(allWarnings, involvedObjectIdOf);
+  /** Rules ask about every pod, and nearly none has a warning. */
+  const warnedUids = new Set(allWarnings.map(({ involvedObject }) => involvedObject?.uid));
   // If two Events have the same timestamp, the later one in the list counts as newer.
   for (const each of warnings.values())
     each.sort((a, b) => ageMs(eventLastSeen(b)) - ageMs(eventLastSeen(a))).reverse();
-  const warningsOf: RuleContext["warningsOf"] = (metadata) => warnings.get(namespacedUidOf(metadata)) ?? [];
+  const warningsOf: RuleContext["warningsOf"] = (metadata) =>
+    (warnedUids.has(metadata.uid) && warnings.get(namespacedUidOf(metadata))) || [];
   return {
     nowMs,
     hasNamespace: (name) => !namespace || name === namespace,

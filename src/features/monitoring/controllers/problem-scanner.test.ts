@@ -11,14 +11,16 @@ test.each([
 ])("%s", async (_, { isBusy, costMs }, scansInTenMinutes) => {
   const world = createFakeWorld();
   let scans = 0;
-  const find = () => {
-    scans++;
-    return [];
-  };
+  const findInSteps = () => ({
+    next() {
+      scans++;
+      return { done: true, value: [] };
+    },
+  });
   const scanner = new ProblemScanner({
     world: { ...world, clock: { ...world.clock, monotonicMs: () => world.clock.monotonicMs() + scans * costMs } },
     client: {} as Client,
-    catalog: { sources: {}, find } as unknown as ProblemCatalog,
+    catalog: { sources: {}, findInSteps } as unknown as ProblemCatalog,
     onNextChange: (listener) => world.clock.after(isBusy ? 1_000 : 1_000_000, listener),
   });
   for (let round = 0; round < 120; round++) {
@@ -26,4 +28,24 @@ test.each([
     await world.advance(5_000);
   }
   expect(scans).toBeWithin(scansInTenMinutes - 1, scansInTenMinutes + 2);
+});
+
+test("a slow scan lets other work run between its rules", async () => {
+  const world = createFakeWorld();
+  let rules = 0;
+  function* findInSteps() {
+    while (++rules < 3) yield;
+    return [];
+  }
+  const scanner = new ProblemScanner({
+    world: { ...world, clock: { ...world.clock, monotonicMs: () => world.clock.monotonicMs() + rules * 100 } },
+    client: {} as Client,
+    catalog: { sources: {}, findInSteps } as unknown as ProblemCatalog,
+    onNextChange: () => () => undefined,
+  });
+  const scan = scanner.scan();
+  await world.advance(0);
+  expect(rules).toBe(1);
+  await world.advance(100);
+  expect((await scan).problems).toEqual([]);
 });

@@ -1,7 +1,7 @@
 /** Evaluates the cluster's problems on the leader, once for both the timeline and alerts. */
 import type { Client } from "#api/client/index.ts";
 import type { CoreClusterState, Problem, ProblemCatalog } from "#api/problems/index.ts";
-import type { Cancel, World } from "#lib/base/index.ts";
+import { type Cancel, sleep, type World } from "#lib/base/index.ts";
 import { readProblemState } from "./read-state.ts";
 
 export interface ProblemScan {
@@ -28,6 +28,8 @@ const idleIntervalMs = 55_000;
 const settleMs = 45_000;
 /** In a large cluster, scans take one part in this many of the time, but are never further apart than the maximum. */
 const backoff = { factor: 50, maxMs: 120_000 } as const;
+/** A scan of 150,000 pods takes more than a second, so requests are served in between. */
+const sliceMs = 20;
 
 export class ProblemScanner {
   readonly #options: ProblemScannerOptions;
@@ -69,10 +71,21 @@ export class ProblemScanner {
     // Only the rules are timed. Reads also wait for other servers, above all during an outage.
     const startMs = clock.monotonicMs();
     const timeMs = clock.now();
-    const problems = catalog.find(state, { nowMs: timeMs });
-    const tookMs = clock.monotonicMs() - startMs;
+    const { problems, tookMs } = await this.#runInSlices(catalog.findInSteps(state, { nowMs: timeMs }));
     // However slow a scan is, it leaves the API server half of the time.
     this.#notBeforeMs = startMs + Math.max(2 * tookMs, Math.min(backoff.maxMs, tookMs * backoff.factor));
     return { timeMs, state, problems, unread };
+  }
+
+  /** `tookMs` excludes the pauses. */
+  async #runInSlices(steps: Generator<void, readonly Problem[]>) {
+    const { clock } = this.#options.world;
+    for (let tookMs = 0; ; await sleep(clock, sliceMs)) {
+      const startMs = clock.monotonicMs();
+      let step = steps.next();
+      while (!step.done && clock.monotonicMs() - startMs < sliceMs) step = steps.next();
+      tookMs += clock.monotonicMs() - startMs;
+      if (step.done) return { problems: step.value, tookMs };
+    }
   }
 }

@@ -3,6 +3,7 @@
  * definitely gone, and never because a check failed.
  */
 import { repeat } from "../concurrency/repeat.ts";
+import { sleep } from "../concurrency/sleep.ts";
 import type { Cancel, World } from "../world.ts";
 
 /** `revoked` covers every definite rejection other than expiry. */
@@ -31,6 +32,8 @@ interface Group {
 }
 
 const checkPeriodMs = 500;
+/** A large cluster has tens of thousands of watches. This many take a few milliseconds. */
+const reviewsPerTurn = 1_000;
 
 export class OpenStreams {
   readonly #world: Pick<World, "clock" | "log">;
@@ -66,11 +69,17 @@ export class OpenStreams {
     const nowMs = this.#world.clock.monotonicMs();
     if (nowMs < this.#nextReviewMs) return;
     this.#nextReviewMs = nowMs + this.#reviewPeriodMs;
+    void this.#reviewAll();
+  }
+
+  async #reviewAll(): Promise<void> {
+    let count = 0;
     for (const group of this.#groups.values()) {
       void this.#unlessPending(group.credential, async () => {
         if (await group.credential.isRevoked?.()) this.#abort(group, group.streams);
       });
       for (const stream of group.streams) {
+        if (++count % reviewsPerTurn === 0) await sleep(this.#world.clock, 0);
         void this.#unlessPending(stream, async () => {
           if (await stream.isDenied()) this.#abort(group, [stream]);
         });
