@@ -9,6 +9,8 @@ const lingerMs = 1000;
 
 /** A pump yields after this many lines, so that a process that floods its output cannot starve other processes. */
 const turnLines = 2_000;
+/** A process that writes less often than this needs no yield, which would double the cost of a single line. */
+const quietMs = 10;
 
 /** Waits until all write ends of the pipe are closed. Leaves the descriptor open. */
 export async function waitForPipeEof(fd: number): Promise<void> {
@@ -42,7 +44,7 @@ export class OutputPump {
   }
 
   async #run(take: (bytes: Uint8Array) => void | Promise<void>): Promise<void> {
-    for (;;) {
+    for (let takenMs = -Infinity; ;) {
       this.#reading = true;
       if (this.#processEnded) this.#arm();
       const chunk = await this.#read();
@@ -52,7 +54,9 @@ export class OutputPump {
       for (let start = 0, end; start < chunk.byteLength; start = end) {
         end = endOfTurn(chunk, start);
         await take(chunk.subarray(start, end));
-        await new Promise((resolve) => setImmediate(resolve));
+        const isQuiet = end === chunk.byteLength && performance.now() - takenMs > quietMs;
+        if (!isQuiet) await new Promise((resolve) => setImmediate(resolve));
+        takenMs = performance.now();
       }
     }
   }

@@ -408,6 +408,7 @@ export class ShimContainer {
     }
     const take = (name: "stdout" | "stderr") => async (bytes: Uint8Array) => {
       this.#log?.write(name, bytes);
+      if (this.#attached.size === 0) return;
       await Promise.all(
         [...this.#attached].map((connection) => sendStreamData(connection, stdioStreamIds[name], bytes)),
       );
