@@ -163,16 +163,19 @@ async function createIngress(client: Client, address: string): Promise<PeriodicR
   return { name: "Ingress request", periodMs: 200, send };
 }
 
-/** Keeps a random phase. Pausing after each response would instead align the clients whose writes shared a sync. */
+/**
+ * Sends at a random time in each period. With fixed phases, the number of shared syncs would differ by a quarter between
+ * runs. Pausing after each response would align the clients whose writes shared a sync.
+ */
 function repeatRequest({ name, periodMs, send }: PeriodicRequest): Load {
   const controller = new AbortController();
   const { signal } = controller;
-  const firstMs = performance.now() + Math.random() * periodMs;
+  const firstMs = performance.now();
   let succeeded = 0;
   async function loop(): Promise<void> {
     for (let dueMs = firstMs; !signal.aborted; dueMs += periodMs) {
       try {
-        await sleep(Math.max(0, dueMs - performance.now()), undefined, { signal });
+        await sleep(Math.max(0, dueMs + Math.random() * periodMs - performance.now()), undefined, { signal });
         await send();
         succeeded++;
       } catch (error) {
