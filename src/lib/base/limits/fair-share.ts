@@ -2,6 +2,7 @@
 
 /** Returns at most `countMax` items, in their original order. The largest owners lose their last items. */
 export function fairShare<T>(items: readonly T[], countMax: number, ownerOf: (item: T) => unknown): T[] {
+  if (new Set(items.map((item) => ownerOf(item))).size === 1) return items.slice(0, countMax);
   return fairOrder([...items.entries()], ([, item]) => ownerOf(item))
     .slice(0, countMax)
     .sort(([a], [b]) => a - b)
