@@ -160,7 +160,16 @@ const layers: Record<string, readonly string[]> = {
   ],
 
   "lab/sim": ["store/cluster", "store/member", "store/raft", "store/mvcc", "lib/base"],
-  "lab/chaos": ["lab/sim", "store/etcd", "store/mvcc", "lib/linux", "lib/netlink", "lib/pack", "lib/base"],
+  "lab/chaos": [
+    "lab/sim",
+    "store/etcd",
+    "store/member",
+    "store/mvcc",
+    "lib/linux",
+    "lib/netlink",
+    "lib/pack",
+    "lib/base",
+  ],
   "lab/hollow": ["api/client", "api", "lib/base"],
   app: ["*"],
   "lab/library": [
@@ -416,7 +425,7 @@ const filesWithRawWrites: Readonly<Record<string, readonly string[]>> = {
     "node/network/{pool,router-settings}.ts",
     "node/proxy/dataplanes/conntrack-settings.ts",
     "node/runtime/{docker/docker-runtime,logs/log-files,pinned-mounts}.ts",
-    "node/runtime/embedded/{agent/sandbox,files,shim/helper-binaries}.ts",
+    "node/runtime/embedded/{agent/sandbox,files,shim/helper-binaries,shim/spawn}.ts",
   ],
   "their files are temporary, or outputs of tools for development": [
     "app/preflight/preflight.ts",

@@ -17,7 +17,8 @@ test("an overwrite has the effect of its transaction, even if other writes come 
   let overwrites = 0;
   fc.assert(
     fc.property(fc.array(write, { maxLength: 30 }), (writes) => {
-      const [own, other] = [new Store(), new Store()];
+      const own = new Store();
+      const other = new Store();
       for (const store of [own, other]) store.apply({ type: "leaseGrant", id: 1, ttlSeconds: 60 });
       const proposed: (readonly [StoreCommand, Uint8Array])[] = [];
       for (const each of writes) {

@@ -20,7 +20,8 @@ const gapBytesMax = 4;
  */
 export function overwriteOf(request: TxnRequest, get: (key: string) => KeyValue | undefined): Overwrite | undefined {
   const { compare, success, failure } = request;
-  const [guard, put] = [compare[0], success[0]];
+  const [guard] = compare;
+  const [put] = success;
   if (compare.length !== 1 || success.length !== 1 || failure.some(({ type }) => type !== "range")) return undefined;
   if (guard?.target !== "modRevision" || guard.result !== "=" || guard.rangeEnd !== undefined) return undefined;
   if (put?.type !== "put" || put.key !== guard.key || put.ignoreValue || put.ignoreLease) return undefined;
