@@ -165,9 +165,11 @@ function modelOutcome(model: ModelStore, next: StoreCommand): unknown {
       case "leaseRevoke":
         model.leaseRevoke(next.id);
         return "done";
-      default:
+      case "compact":
         model.compact(next.revision);
         return "done";
+      default:
+        throw new Error(`etcd has no ${next.type} command`);
     }
   } catch (error) {
     if (error instanceof StorageError) return error.type;
