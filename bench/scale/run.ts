@@ -14,7 +14,7 @@ import {
 } from "./connection.ts";
 import { HollowNode, hollowNodeLabels, watchesPerNode } from "./node.ts";
 import { ScaleRunStats } from "./run-stats.ts";
-import { memoryMegabytes, sumOverProcesses } from "../upstream/usage.ts";
+import { memoryMegabytes, sumOverProcesses, ticksByThreadKind } from "../upstream/usage.ts";
 
 export interface ScaleRunOptions {
   readonly system: ControlPlaneName;
@@ -62,6 +62,7 @@ export async function measureScaleRun(system: SystemUnderTest, run: ScaleRunOpti
 
   console.error(`  changing ${changedPodsPerSecond} pods a second for ${run.seconds} s`);
   const before = { system: sumOverProcesses(cpuTicks), generator: cpuTicks(process.pid) };
+  const threadsBefore = ticksByThreadKind();
   const megabytes: number[] = [];
   const latencies = await observations.measure(async () => {
     const rollOut = async (count: number) => {
@@ -80,6 +81,9 @@ export async function measureScaleRun(system: SystemUnderTest, run: ScaleRunOpti
   // A tick is one percent of a second.
   const cpuPercent = Math.round((sumOverProcesses(cpuTicks) - before.system) / run.seconds);
   const generatorCpuPercent = Math.round((cpuTicks(process.pid) - before.generator) / run.seconds);
+  const threadsAfter = ticksByThreadKind();
+  const percentOf = (kind: keyof typeof threadsAfter) =>
+    Math.round((threadsAfter[kind] - threadsBefore[kind]) / run.seconds);
   const { writeP99Ms, readP99Ms, podStartP99Ms, podsPerSecond } = latencies;
   const keepsUp = podsPerSecond >= 0.9 * changedPodsPerSecond;
   const holdsSlos = keepsUp && Math.max(writeP99Ms, readP99Ms) <= 1_000 && podStartP99Ms <= 5_000;
@@ -103,7 +107,13 @@ export async function measureScaleRun(system: SystemUnderTest, run: ScaleRunOpti
   await Bun.sleep(Math.min(afterRestartMs, run.seconds * 1000));
   const restart = { reconnectSeconds, lostPods: observations.stoppedPods - stoppedBefore };
   console.error(`  ${JSON.stringify(restart)}`);
-  return { ...results, ...restart };
+  return {
+    ...results,
+    ...restart,
+    mainThreadPercent: percentOf("main"),
+    workerThreadsPercent: percentOf("workers"),
+    helperThreadsPercent: percentOf("helpers"),
+  };
 }
 
 export function startControlPlane(system: SystemUnderTest): Promise<UpstreamServer> {

@@ -57,6 +57,20 @@ export function sumOverProcesses(measure: (pid: number) => number): number {
   return systemPids().reduce((sum, pid) => sum + (unlessExited(() => measure(pid)) ?? 0), 0);
 }
 
+/** Returns the CPU ticks of Bun's threads: the event loops, and the helpers for garbage collection and file I/O. */
+export function ticksByThreadKind(): Readonly<Record<"main" | "workers" | "helpers", number>> {
+  const ticks = { main: 0, workers: 0, helpers: 0 };
+  for (const pid of systemPids()) {
+    for (const thread of unlessExited(() => readdirSync(`/proc/${pid}/task`)) ?? []) {
+      const [name, fields] =
+        unlessExited(() => readFileSync(`/proc/${pid}/task/${thread}/stat`, "utf8"))?.split(") ") ?? [];
+      const [user = 0, system = 0] = fields?.split(" ").slice(11, 13).map(Number) ?? [];
+      ticks[Number(thread) === pid ? "main" : name?.endsWith("(Worker") ? "workers" : "helpers"] += user + system;
+    }
+  }
+  return ticks;
+}
+
 /** Returns all processes except the client, its shell, its tracer and the containers. */
 function systemPids(): readonly number[] {
   return [...commandsByPid()]
