@@ -41,3 +41,9 @@ test("a renewal is logged as its key and the changed digits", () => {
   const overwrite = overwriteOf(update(2, leaseAt("12:01:00.345000Z")), (name) => store.get(name))!;
   expect(encodeCommand(overwrite).length).toBeLessThan(key.length + 30);
 });
+
+test("a large value is logged in full, so that the log's size bounds the memory of its replay", () => {
+  const store = new Store();
+  store.apply({ type: "txn", request: update(0, new Uint8Array(4096)) });
+  expect(overwriteOf(update(2, new Uint8Array(4096).fill(1, 0, 1)), (name) => store.get(name))).toBeUndefined();
+});

@@ -9,6 +9,8 @@ export interface Overwrite {
   readonly parts: readonly { readonly offset: number; readonly bytes: Uint8Array }[];
 }
 
+/** A replay copies the whole value for each entry, and snapshots are due by the size of the log. A Lease has 700 bytes. */
+const valueBytesMax = 2048;
 const partsMax = 8;
 /** A new part costs more than this many unchanged bytes. */
 const gapBytesMax = 4;
@@ -32,7 +34,7 @@ export function overwriteOf(request: TxnRequest, get: (key: string) => KeyValue 
 }
 
 function changedPartsOf(old: Uint8Array, next: Uint8Array): Overwrite["parts"] | undefined {
-  if (old.length !== next.length) return undefined;
+  if (old.length !== next.length || next.length > valueBytesMax) return undefined;
   const ranges: { readonly start: number; end: number }[] = [];
   for (let at = 0; at < next.length; at++) {
     if (old[at] === next[at]) continue;

@@ -1,6 +1,7 @@
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import fc from "fast-check";
 import { ByteReader, ByteWriter } from "../bytes.ts";
+import { DiskError } from "./disk.ts";
 import { FaultyDisk } from "./faulty-disk.ts";
 import { frameAlignment, readFrame, writeFrame } from "./frame.ts";
 import { salvageLog } from "./salvage.ts";
@@ -158,6 +159,17 @@ describe("a recycled segment", () => {
     await wal.rotate();
     await wal.dropUpTo(41);
     expect(await disk.list("data")).toHaveLength(1);
+  });
+
+  test("is deleted instead if the disk has no space for its new name", async () => {
+    const { disk, wal } = await recycle();
+    for (const index of [42, 43]) {
+      await wal.append(hardState(1, 41), [entry(index, 1, "x".repeat(2_000))]);
+      await wal.reserve(100);
+    }
+    spyOn(disk, "rename").mockRejectedValueOnce(new DiskError("NoSpace", "no space left on device"));
+    await wal.dropUpTo(43);
+    expect((await reopen(disk.crash())).lines).toEqual([]);
   });
 
   test("is replaced by a new file if it was deleted", async () => {

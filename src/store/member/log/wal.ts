@@ -26,7 +26,7 @@ import { assert } from "#lib/base/index.ts";
 import type { Configuration, Entry, HardState } from "#store/raft/index.ts";
 import { BootRecord } from "./boot-record.ts";
 import { ByteReader, ByteWriter, FormatError } from "../bytes.ts";
-import { type Disk, DiskError, type DiskFile, isNotFoundError, removeIfPresent } from "./disk.ts";
+import { type Disk, DiskError, type DiskFile, isDiskFullError, isNotFoundError, removeIfPresent } from "./disk.ts";
 import type { LiveFile } from "./frame-reader.ts";
 import { readFileHeader, writeFileHeader } from "./file-header.ts";
 import type { FileHeader } from "./file-header.ts";
@@ -248,12 +248,9 @@ export class Wal {
       await this.#deleteRecyclable();
       const { disk, directory } = this.#options;
       while (this.#segments.length > 1 && this.#segments[0]!.lastIndex <= index) {
-        const { path, isSuspect } = this.#segments.shift()!;
-        if (isSuspect || !recycles) await removeIfPresent(disk, path);
-        else {
-          await disk.rename(path, path + recyclableSuffix).catch(ignoreNotFound);
-          this.#recyclable.push(path + recyclableSuffix);
-        }
+        const { path, isSuspect } = this.#segments[0]!;
+        if (isSuspect || !recycles || !(await this.#recycle(path))) await removeIfPresent(disk, path);
+        this.#segments.shift();
         // Sync after each segment, oldest first, so that a crash cannot leave a gap.
         await disk.syncDirectory(directory);
       }
@@ -278,6 +275,18 @@ export class Wal {
 
   get #segmentSizeBytes(): number {
     return this.#options.segmentSizeBytes ?? segmentSizeBytesDefault;
+  }
+
+  /** Returns false if the file is gone, or if the disk has no space for its new name. */
+  async #recycle(path: string): Promise<boolean> {
+    try {
+      await this.#options.disk.rename(path, path + recyclableSuffix);
+    } catch (error) {
+      if (isNotFoundError(error) || isDiskFullError(error)) return false;
+      throw error;
+    }
+    this.#recyclable.push(path + recyclableSuffix);
+    return true;
   }
 
   async #deleteRecyclable(): Promise<void> {
