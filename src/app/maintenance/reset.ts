@@ -89,7 +89,8 @@ export async function resetNode(options: ResetOptions): Promise<ResetOutcome> {
   const doomed = [...(options.deleteVolumes ? data : []), ...owned];
   const left = [...foreign, ...alien].map((path): PreservedPath => ({ type: "foreign", path }));
   const pool = poolPathsOf(paths.kubelet).root;
-  if (doomed.includes(pool) && lstatSync(pool).isDirectory()) destroyPoolSnapshots(pool);
+  // Beside an image, the directory is `state`, and may still have the image's volumes mounted on it.
+  if (options.deleteVolumes && data.includes(pool) && lstatSync(pool).isDirectory()) destroyPoolSnapshots(pool);
   // Delete node.json last, so that an interrupted reset can be repeated.
   for (const path of doomed.filter((each) => each !== paths.node)) left.push(...(await removeOwned(path)));
   const wasRecorded = removeInstalledNodeRecord(paths.root);
