@@ -63,3 +63,16 @@ test("edits are not read through a symlink, which another user could have plante
   symlinkSync(path, `${path}.link`);
   expect(withUserEdits(`${path}.link`, renewed, "id-1")).toBe(renewed);
 });
+
+test("a recovered cluster, which has a new ID and the same CA, keeps the user's entries", () => {
+  const withCa = (text: string) => {
+    const document = parseKubeconfigDocument(text);
+    for (const { cluster } of document.clusters) cluster!["certificate-authority-data"] = "ca";
+    return document;
+  };
+  const edited = withCa(generate("old", ["m1", "m2"], "id-0"));
+  edited.users.push({ name: "ann", user: { token: "secret" } });
+  writeFileSync(path, dumpYaml(edited));
+  const text = withUserEdits(path, dumpYaml(withCa(renewed)), "id-1");
+  expect([text.includes("secret"), text.includes("id-0")]).toEqual([true, false]);
+});

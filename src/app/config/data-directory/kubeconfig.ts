@@ -127,13 +127,26 @@ export function withUserEdits(path: string, text: string, clusterId: string): st
   const stat = existsSync(path) ? lstatSync(path) : undefined;
   if (!stat?.isFile() || stat.uid !== process.getuid?.()) return text;
   const present = readFileSync(path, "utf8");
-  if (present === text || !present.includes(clusterId)) return text;
+  if (present === text) return text;
   try {
-    return dumpYaml(mergeUserEdits(parseKubeconfigDocument(text), parseKubeconfigDocument(present), clusterId));
+    const generated = parseKubeconfigDocument(text);
+    const edited = parseKubeconfigDocument(present);
+    const id = present.includes(clusterId) ? clusterId : formerIdOf(generated, edited);
+    return id === undefined ? text : dumpYaml(mergeUserEdits(generated, edited, id));
   } catch (error) {
     if (error instanceof KubeconfigError) return text;
     throw error;
   }
+}
+
+/** A recovery gives the cluster a new ID, but keeps its CA. */
+function formerIdOf({ clusters: [own] }: Kubeconfig, edited: Kubeconfig): string | undefined {
+  const caOf = (entry: KubeconfigEntry | undefined) => entry?.cluster?.["certificate-authority-data"];
+  const former = edited.clusters.find((each) => each.name === own?.name && caOf(own) && caOf(each) === caOf(own));
+  const [first] = [former?.cluster?.["extensions"]].flat() as (
+    { readonly extension?: Partial<ClusterExtension> } | undefined
+  )[];
+  return first?.extension?.id;
 }
 
 /** The node owns its cluster's addresses and the administrator's certificate. Everything else belongs to the user. */
