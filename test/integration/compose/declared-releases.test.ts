@@ -3,11 +3,18 @@ import { describe, expect, test } from "bun:test";
 import { releaseOfLabel } from "#api/application/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { composeApplicationOf, previewUp, releaseContextOf, stop, up } from "#features/compose/api/index.ts";
-import { findDrift, listReleases, planScale, rollBackFailedRelease } from "#features/releases/api/index.ts";
+import { deployApplicationOf, deployedApplicationOf } from "#features/deploy/api/index.ts";
+import {
+  findDrift,
+  listReleases,
+  planScale,
+  readApplicationState,
+  rollBackFailedRelease,
+} from "#features/releases/api/index.ts";
 import { agent } from "./agent.ts";
 import { cluster, deploy, Project, useCluster } from "./project.ts";
 
-const { deployments, horizontalPodAutoscalers, ingresses, pods, secrets, services } = resourceReferences;
+const { deployments, horizontalPodAutoscalers, ingresses, namespaces, pods, secrets, services } = resourceReferences;
 useCluster();
 
 const version = (value: string) => ({ command: value });
@@ -308,6 +315,34 @@ test("a rollback asks before it changes a route that another user may have writt
   await edit(project, "create rolebinding tenant --clusterrole edit --user tenant");
   expect(await risksOf(1)).toEqual([{ type: "host", name: "web", items: ["old.localhost"] }]);
   expect(await risksOf(2)).toEqual([]);
+
+  // What `agent user revoke` leaves behind.
+  await edit(project, "delete rolebinding tenant");
+  const labels = { "pod-security.kubernetes.io/enforce": "baseline", "kubun.dev/administrators-only": null };
+  await cluster.client.patch(namespaces, { name: project.namespace }, { metadata: { labels } }, { type: "merge" });
+  expect(await risksOf(1)).toHaveLength(1);
+});
+
+describe("agent deploy", () => {
+  test("keeps a Service that was created with the application's labels, and so does a rollback", async () => {
+    const project = await deploy({ web: {} });
+    await edit(project, "deploy shop --image app --port 80 --no-wait");
+    await edit(project, "expose deployment shop --name shop-lb --port 80");
+    await edit(project, "expose deployment web --name web-lb --port 80");
+    await edit(project, "deploy shop --env MODE=debug --no-wait");
+    await project.up({ web: version("two") });
+    await project.rollBack({ number: 1 });
+    expect(await edit(project, "get services -o name")).toMatch(/shop-lb.*web-lb/s);
+  });
+
+  test("keeps no host that only a release has, because a tenant may have written it", async () => {
+    const project = await deploy({ web: {} });
+    await edit(project, "deploy shop --image app --port 80 --host shop.localhost --no-wait");
+    const state = await readApplicationState(deployApplicationOf({ ...project.begin(), name: "shop" }));
+    const forged = JSON.stringify(state.history).replaceAll("shop.localhost", "*.example.com");
+    expect(deployedApplicationOf(state)!.hosts).toEqual(["shop.localhost"]);
+    expect(deployedApplicationOf({ ...state, history: JSON.parse(forged) })!.hosts).toEqual([]);
+  });
 });
 
 describe("a second writer", () => {

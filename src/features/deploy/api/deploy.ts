@@ -151,7 +151,7 @@ export async function createApplication(
 /** Keeps the volumes. The Deployment is deleted last, so that the application keeps its page if a step fails. */
 export async function removeApplication(handle: DeployHandle): Promise<void> {
   const application = deployApplicationOf(handle);
-  const objects = (await listApplicationObjects(application)).filter((each) => !isClaim(each) && !isConfig(each));
+  const objects = (await readApplicationState(application)).present.filter((each) => !isClaim(each) && !isConfig(each));
   const { workloads = [], others = [] } = Object.groupBy(objects, (each) =>
     isWorkload(each) ? "workloads" : "others",
   );

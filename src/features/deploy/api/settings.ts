@@ -16,6 +16,9 @@ export function deployedApplicationOf(state: ApplicationState): Application | un
   const { containers, volumes = [] } = deployment.spec!.template.spec!;
   const { image, args = [], ports, env = [], envFrom, volumeMounts = [], resources } = containers[0]!;
   const find = (kind: string, name: string | undefined) => findObject(state.present, { kind, metadata: { name } });
+  // A tenant can write a release, but only admission has checked the hosts of the live Ingress.
+  const admitted = (find("Ingress", ingress?.metadata.name) as Draft<Ingress> | undefined)?.spec?.rules ?? [];
+  const hosts = (ingress?.spec?.rules ?? []).flatMap(({ host }) => host ?? []);
   const secretName = envFrom?.[0]?.secretRef?.name;
   const secret = find("Secret", secretName) as Draft<Secret> | undefined;
   if (secretName !== undefined && secret === undefined)
@@ -34,7 +37,7 @@ export function deployedApplicationOf(state: ApplicationState): Application | un
     image: image!,
     args: args.map((each) => each.replaceAll("$$", "$")),
     port: ports?.[0]?.containerPort,
-    hosts: ingress?.spec?.rules?.flatMap(({ host }) => host ?? []) ?? [],
+    hosts: hosts.filter((host) => admitted.some((rule) => rule.host === host)),
     env: new Map(Object.entries(secret?.data ?? {}).map(([key, value]) => [nameOf(key), decodeSecretText(value)])),
     volumes: volumeMounts.map(({ name, mountPath }) => ({ path: mountPath, ...claimOf(name) })),
     replicas: deployment.spec!.replicas,

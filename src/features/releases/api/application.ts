@@ -4,7 +4,15 @@ import { isReason, type KubeObject } from "#api/index.ts";
 import type { ReleaseContext } from "./context.ts";
 import { fieldManager, findEdits, type LiveState } from "./drift.ts";
 import { type RecordedRelease, readRecordedReleases } from "./history.ts";
-import { isImmutableConfig, isWorkload, kindNameKey, releaseManifestsOf } from "./manifests.ts";
+import {
+  findObject,
+  isClaim,
+  isConfig,
+  isImmutableConfig,
+  isWorkload,
+  kindNameKey,
+  releaseManifestsOf,
+} from "./manifests.ts";
 import { isCompletedRelease, type Release, type ReleaseChange } from "./release.ts";
 import { type ApplicationSettings, readSettings } from "./settings.ts";
 
@@ -55,16 +63,28 @@ async function list(
 /** Needs permission to read Secrets. */
 export async function readApplicationState(application: ApplicationRef): Promise<ApplicationState> {
   const { client, namespace } = application;
-  const [present, shared, history, autoscalers, settings] = await Promise.all([
+  const [labeled, shared, history, autoscalers, settings] = await Promise.all([
     listApplicationObjects(application),
     list(application, sharedResources),
     readRecordedReleases(application),
     client.list(horizontalPodAutoscalers, { namespace }),
     readSettings(application),
   ]);
-  const neighbors = shared.filter((each) => !isOwnObject(application, each));
+  const present = labeled.filter((each) => !isLookalike(each, history));
+  const neighbors = shared.filter((each) => !findObject(present, each));
   const autoscaled = autoscalers.items.map(({ spec }) => spec.scaleTargetRef.name);
   return { present, neighbors, history, autoscaled, settings };
+}
+
+/**
+ * Reports whether a user has created the object with the application's labels, as `kubectl expose` does. Claims and
+ * configuration can belong to an application without being part of a release. Pure.
+ */
+function isLookalike(object: KubeObject, history: readonly RecordedRelease[]): boolean {
+  const { managedFields = [] } = object.metadata;
+  if (isClaim(object) || isConfig(object) || history.length === 0 || managedFields.length === 0) return false;
+  const mayDeclare = ({ manifests }: RecordedRelease) => manifests === undefined || findObject(manifests, object);
+  return !managedFields.some(({ manager }) => manager === fieldManager) && !history.some(mayDeclare);
 }
 
 export interface DeclaredObject {
