@@ -154,6 +154,8 @@ export interface BackedUpVolume {
   readonly external?: boolean;
   /** The claim was deleted and the volume was retained. */
   readonly released?: boolean;
+  /** A new volume with these files is replicated too, whatever its claim's class is. */
+  readonly replicated?: boolean;
   readonly node: string;
   /** Volumes that share a pod are captured at the same point in time, as a group named after its first volume. */
   readonly group: string;
@@ -289,6 +291,7 @@ export const { reference: backups, definition: backupDefinition } = defineBundle
         }),
         external: { type: "boolean" },
         released: { type: "boolean" },
+        replicated: { type: "boolean" },
         node: stringProperty,
         group: stringProperty,
         capacityBytes: countProperty,

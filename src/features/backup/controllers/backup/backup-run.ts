@@ -9,7 +9,15 @@
  * store is also saved early, so that neither a tenant's hook nor a worker can delay it (decision 0138).
  */
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
-import { clusterImages, formatTime, hostPathId, isReason, storageBytes, withoutTaggedDigests } from "#api/index.ts";
+import {
+  clusterImages,
+  formatTime,
+  hostPathId,
+  isReason,
+  isReplicatedVolume,
+  storageBytes,
+  withoutTaggedDigests,
+} from "#api/index.ts";
 import { errorMessage, fairOrder, fairShare, raceTimeout, repeat, Semaphore } from "#lib/base/index.ts";
 import { type BackupSource, claimOfVolume } from "../../api/backup-sources.ts";
 import {
@@ -624,6 +632,7 @@ export class BackupRun {
         claim: volume ? claimOfVolume(volume) : "",
         claimUid: volume?.spec.claimRef?.uid,
         ...(volume?.status?.phase === "Released" && { released: true }),
+        ...(volume && isReplicatedVolume(volume) && { replicated: true }),
         ...(path !== undefined && { hostPath: { path, singleFile: files.has(source), movable } }),
         ...(type === "Mounted" && { external: true }),
         node: nodeName,

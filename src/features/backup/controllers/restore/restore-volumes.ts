@@ -13,17 +13,18 @@ import {
   formatTime,
   isLocalVolume,
   isNodeReady,
+  isReplicatedClass,
   isVolumeAt,
-  localVolumeAnnotations,
   localDirectoryOf,
+  localVolumeAnnotations,
   localVolumeNodeOf,
-  volumeNodeAffinityFor,
   type Manifest,
   mustRestartForVolume,
-  newVolumeDirectoryName,
   newLocalVolume,
+  newVolumeDirectoryName,
   storageBytes,
   usesVolume,
+  volumeNodeAffinityFor,
 } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import {
@@ -261,7 +262,7 @@ export class VolumeRestore {
       const saved = this.#backup.status!.volumes?.find(({ name }) => name === source);
       if (saved === undefined) throw new PermanentError(`the backup does not contain the volume ${source}`);
       const existing = await undefinedIfNotFound(this.#context.client.get(volumes, { name: volumeName }));
-      const volume = existing ?? (await this.#newVolume(volumeName, claimUid));
+      const volume = existing ?? (await this.#newVolume(volumeName, claimUid, saved));
       if (claimUid === undefined ? hasChangedNamespace(saved, volume) : volume.spec.claimRef?.uid !== claimUid)
         throw new PermanentError(`the volume ${volumeName} belongs to another claim; restore to a new claim with --as`);
       if (!isLocalVolume(volume)) throw new PermanentError(`${volumeName} is not a local volume`);
@@ -273,7 +274,11 @@ export class VolumeRestore {
   }
 
   /** Requires exactly one claim to reference the volume. A second claim could be a tenant trying to steal the files. */
-  async #newVolume(name: string, claimUid: string | undefined): Promise<Manifest<PersistentVolume>> {
+  async #newVolume(
+    name: string,
+    claimUid: string | undefined,
+    saved: BackedUpVolume,
+  ): Promise<Manifest<PersistentVolume>> {
     const { client } = this.#context;
     const naming = (await client.list(claims, {})).items.filter(
       ({ metadata: { uid }, spec }) => spec?.volumeName === name && (claimUid ?? uid) === uid,
@@ -290,6 +295,7 @@ export class VolumeRestore {
       nodeName: "",
       reclaimPolicy: storageClass?.reclaimPolicy ?? "Retain",
       annotations: {},
+      isReplicated: saved.replicated === true || (storageClass !== undefined && isReplicatedClass(storageClass)),
     });
   }
 }
