@@ -154,12 +154,15 @@ export function preventsRestart(
   return options.restart === "no" || ended.exitCode === 0 || ended.restarts >= (options.maxRestarts ?? Infinity);
 }
 
+/** Callers ask once for each of a pod's volumes, and a tenant chooses the size of the annotation. */
+const mountOnlyOptions = new WeakMap<Draft<Pod>, boolean>();
+
 /** Reports whether the pod only holds its volumes, and has never had a container that could write to them. */
 export function isMountOnlyPod(pod: Draft<Pod>): boolean {
   const { containers = [], initContainers = [], ephemeralContainers = [] } = pod.spec ?? {};
   return (
     containers.length + initContainers.length + ephemeralContainers.length === 1 &&
-    containerOptionsOf(pod, containers[0]!.name)?.mountOnly === true &&
+    mountOnlyOptions.getOrInsertComputed(pod, () => containerOptionsOf(pod, containers[0]!.name)?.mountOnly === true) &&
     !pod.status?.containerStatuses?.[0]?.containerID
   );
 }
