@@ -250,7 +250,7 @@ const featureImports: Record<string, readonly string[]> = {
   alerts: ["monitoring"],
   replication: ["backup"],
   volumes: ["backup", "replication"],
-  autoscaler: ["backup"],
+  autoscaler: ["backup", "replication"],
   registry: ["releases"],
   migration: ["ingress"],
   health: ["backup", "volumes", "ingress", "migration", "monitoring"],

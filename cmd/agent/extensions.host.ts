@@ -34,8 +34,13 @@ export const featureExtensions = defineHostComponent({
       problemCatalog,
       mountedApis: [imageRegistry, monitoringApi],
       // Imported lazily, because nodes rarely leave.
-      findLeaveBlockers: async (client, input) =>
-        (await import("#features/backup/app/leave-blockers.ts")).findLeaveBlockers(client, input),
+      async findLeaveBlockers(client, input) {
+        const features = await Promise.all([
+          import("#features/backup/app/leave-blockers.ts"),
+          import("#features/replication/app/leave-blockers.ts"),
+        ]);
+        return (await Promise.all(features.map((each) => each.findLeaveBlockers(client, input)))).flat();
+      },
       formatMetrics: (client) =>
         Promise.all([backupMetrics(world, { client }), problemMetrics(problemCatalog, world, { client, store })]),
       controllerOptions: (administrator): FeatureControllerOptions => ({

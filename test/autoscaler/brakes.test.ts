@@ -217,6 +217,7 @@ describe("a protected machine", () => {
   const protections: Readonly<Record<string, Given>> = {
     PersistentVolume: { nodesWithVolumes: new Set(["m"]) },
     VolumeSnapshot: { nodesWithSnapshots: new Set(["m"]) },
+    standby: { nodesWithStandbyCopies: new Set(["m"]) },
     Backup: { nodesWithBackups: new Set(["m"]) },
     [reference]: { loadedImages: [imageOn("m")] },
     [annotation]: {},

@@ -76,6 +76,7 @@ export function scalingInputOf(
     nodesWithVolumes: new Set<string>(),
     nodesWithSnapshots: new Set<string>(),
     nodesWithBackups: new Set<string>(),
+    nodesWithStandbyCopies: new Set<string>(),
     loadedImages: [],
     outcomes: new Map(),
     nodes: new Map(nodes.map((each) => [each.metadata.name, each])),

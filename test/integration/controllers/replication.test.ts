@@ -1,7 +1,12 @@
 /** The replication controller, one step at a time, against kubelets that may lie. */
 import { beforeEach, describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { localVolumeAnnotations, localVolumeInventories, replicatedVolumesFeature } from "#api/index.ts";
+import {
+  localVolumeAnnotations,
+  localVolumeInventories,
+  replicatedVolumesFeature,
+  volumeNodeAffinityFor,
+} from "#api/index.ts";
 import type { ChooseNodeForVolumes } from "#control/controllers/public.ts";
 import {
   type CaptureRequest,
@@ -153,6 +158,38 @@ describe("the standby", () => {
   });
 });
 
+test("a replaced standby takes over again if the primary responds, but has lost the files", async () => {
+  const controller = await start({ phase: "Seeding", standby: "m3", formerStandby: "m2" }, (line) => {
+    if (line.endsWith("capture")) return new Response("the directory is missing", { status: 500 });
+    return line.startsWith("GET nodes/m3/proxy") && Response.json({ isReceiving: false, hasPoolFailed: false });
+  });
+  await until(async () => {
+    await controller.reconcile(name);
+    return (await statusOf()).standby === "m2";
+  });
+});
+
+test("a restore of a lost volume sets the standby's copy aside, even if the standby returns later", async () => {
+  const { directory: current, newerFiles } = localVolumeAnnotations;
+  for (const each of ["m1", "m2"]) await api.patch(nodes, each, readiness(false));
+  await api.patch(volumes, "data", {
+    metadata: { annotations: { [current]: "replicated.data.restored", [newerFiles]: `m1/${directory}` } },
+    spec: { nodeAffinity: volumeNodeAffinityFor("m3") },
+  });
+  const lines: string[] = [];
+  const controller = await start({ phase: "Waiting", standby: "m2" }, (line) => void lines.push(line));
+  await controller.reconcile(name);
+  expect((await statusOf()).message).toContain("cannot keep the copy");
+
+  await api.patch(nodes, "m2", readiness(true));
+  await controller.reconcile(name);
+  expect(lines).toContain("POST nodes/m2/proxy/replication/promote");
+  expect((await api.get(volumes, "data")).metadata.annotations![newerFiles]).toBe(
+    `m1/${directory},m2/replicated.data.01234567`,
+  );
+  expect(await api.names(volumeReplications)).toEqual([]);
+});
+
 describe("a failover", () => {
   const setFenced = (fenced: boolean) =>
     api.patch(localVolumeInventories, "m1", {
@@ -182,7 +219,7 @@ describe("a failover", () => {
     expect((await api.get(claims, "data")).metadata.annotations![localVolumeAnnotations.rewinds]).toEndWith(
       `failover ${current.copy!.copyTime} m1/${directory}`,
     );
-    expect(await api.names(pods)).toEqual([]);
+    expect([await api.names(pods), (await statusOf()).standby]).toEqual([[], undefined]);
   });
 
   test("goes ahead if the standby has restarted, but this leader knows the age of its copy", async () => {

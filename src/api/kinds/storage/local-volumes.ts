@@ -125,9 +125,12 @@ export const formerDirectoriesOf = ({ metadata }: Draft<PersistentVolume>, list:
 /** Older directories are reported as unknown, so that they do not pile up unnoticed. */
 const formerDirectoriesMax = 10;
 
-/** Returns the annotations that list the volume's current directory in `list` only, or in no list. */
-export function formerDirectoryAnnotationsOf(volume: Manifest<PersistentVolume>, list: DirectoryList | undefined) {
-  const current = `${localVolumeNodeOf(volume)}/${localDirectoryOf(volume)}`;
+/** Returns the annotations that list a directory, by default the volume's current one, in `list` only, or in no list. */
+export function formerDirectoryAnnotationsOf(
+  volume: Manifest<PersistentVolume>,
+  list: DirectoryList | undefined,
+  current = `${localVolumeNodeOf(volume)}/${localDirectoryOf(volume)}`,
+) {
   const annotationOf = (each: DirectoryList) => {
     const all = [
       ...formerDirectoriesOf(volume, each).filter((id) => id !== current),

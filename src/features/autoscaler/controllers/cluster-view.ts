@@ -12,6 +12,7 @@ import type { DaemonSet } from "#api/types/apps.v1.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import { watchSchedulerSnapshot, type SchedulerProfile, SchedulingSimulator } from "#control/scheduler/index.ts";
 import { type Backup, backups, repositoryHostOf } from "#features/backup/api/index.ts";
+import { standbysOf, volumeReplications } from "#features/replication/api/volume-replication.ts";
 import type { World } from "#lib/base/index.ts";
 import type { NodePool } from "../api/node-pool.ts";
 import type { ScalingInput } from "./input.ts";
@@ -43,10 +44,11 @@ export class ClusterView {
 
   async input(pools: readonly NodePool[], outcomes: ScalingInput["outcomes"]): Promise<ScalingInput> {
     const { world, client, profiles } = this.#options;
-    const [snapshots, loadedImages, allBackups] = await Promise.all([
+    const [snapshots, loadedImages, allBackups, replications] = await Promise.all([
       listIfServed(client, snapshotResources.contents),
       listIfServed(client, clusterImages),
       listIfServed(client, backups),
+      listIfServed(client, volumeReplications),
     ]);
     const nodes = [...this.nodes.list()];
     const pods = [...this.pods.list()];
@@ -61,6 +63,7 @@ export class ClusterView {
       nodesWithVolumes: new Set([...this.#volumes.list()].flatMap(namesInAffinity)),
       nodesWithSnapshots: new Set(snapshots.flatMap((content) => localNodeOfSnapshot(content) ?? [])),
       nodesWithBackups: new Set(allBackups.flatMap(repositoryHostsOf)),
+      nodesWithStandbyCopies: new Set(replications.flatMap(standbysOf)),
       loadedImages,
       whatIf: new SchedulingSimulator({ listers: this.#listers, nodes, pods, profiles }),
       newSuffix: () =>

@@ -19,6 +19,8 @@ export interface ScalingInput {
   readonly nodesWithSnapshots: ReadonlySet<string>;
   /** Nodes that host a backup repository. */
   readonly nodesWithBackups: ReadonlySet<string>;
+  /** Nodes that hold a copy of a replicated volume. */
+  readonly nodesWithStandbyCopies: ReadonlySet<string>;
   readonly loadedImages: readonly ClusterImage[];
   /** Results of finished provider calls, by machine name. */
   readonly outcomes: ReadonlyMap<string, ProviderResult>;

@@ -82,6 +82,10 @@ export function replicationNameOfVolume(volume: PersistentVolume): string | unde
   return replicationNameOf({ namespace, nodeName: localVolumeNodeOf(volume) });
 }
 
+/** Returns the nodes that hold a copy, or are getting one. */
+export const standbysOf = ({ status }: VolumeReplication): readonly string[] =>
+  [status?.standby, status?.formerStandby].filter((each) => each !== undefined);
+
 export const hasStandbyCopy = ({ status }: Draft<VolumeReplication>): boolean =>
   status?.phase === "Current" || status?.copyTime !== undefined;
 

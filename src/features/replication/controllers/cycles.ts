@@ -27,7 +27,7 @@ export class Cycles {
   #startedMs = Number.NEGATIVE_INFINITY;
   #copy: { readonly copy: StandbyCopy | undefined; readonly seenMs: number } | undefined;
   /** Why the last cycle failed. */
-  failure: { readonly message: string; readonly isOfStandby: boolean } | undefined;
+  failure: { readonly message: string; readonly isOfStandby: boolean; readonly isOfPrimary: boolean } | undefined;
 
   constructor(context: Pick<ControllerContext, "world" | "client">, name: string, standby: string) {
     this.#context = context;
@@ -115,7 +115,11 @@ export class Cycles {
       this.failure = undefined;
     } catch (error) {
       if (signal.aborted) return;
-      this.failure = { message: `${nodeName}: ${describeFailure(error)}`, isOfStandby };
+      this.failure = {
+        message: `${nodeName}: ${describeFailure(error)}`,
+        isOfStandby,
+        isOfPrimary: nodeName !== this.standby,
+      };
     }
   }
 

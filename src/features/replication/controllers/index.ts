@@ -24,11 +24,14 @@ import {
 import {
   parseReplicationName,
   replicationNameOf,
+  standbysOf,
   type VolumeReplication,
   volumeReplications,
   type VolumeReplicationStatus,
 } from "../api/index.ts";
+import { describeFailure } from "./cycles.ts";
 import { movingMarkOf, type ReplicationGroup, replicationGroupOf, sourceOf } from "./group.ts";
+import { setNewerCopiesAside, volumesWithLostFiles } from "./newer-copies.ts";
 import { constraintsAnnotationOf } from "./placement.ts";
 import { isResponding, replicationPolicyOf } from "./plan.ts";
 import { Promoter } from "./promotion.ts";
@@ -40,6 +43,7 @@ const byReplicatedNamespace = "replicated namespace";
 const byClaimUserNamespace = "claim user namespace";
 /** A message can differ in each cycle, and a cycle must not cause a write to the store. */
 const messageIntervalMs = 60_000;
+const keepRetryMs = 10_000;
 
 const volumeReplicationController: ControllerDescriptor = {
   name: "volume-replication-controller",
@@ -136,6 +140,24 @@ const volumeReplicationController: ControllerDescriptor = {
         await client.patch(volumeReplications, { name: metadata.name }, { spec: { promote: null } }, { type: "merge" });
     }
 
+    /** Returns why a standby may still have a copy that must be set aside. */
+    async function keepNewerCopies(replication: VolumeReplication): Promise<string | undefined> {
+      const restored = volumesWithLostFiles(
+        replication,
+        volumes.byIndex(byReplicatedNamespace, replication.spec.namespace),
+      );
+      for (const standby of restored.length === 0 ? [] : standbysOf(replication).filter((each) => nodes.get(each))) {
+        const reason = `cannot keep the copy of a restored volume on ${standby}`;
+        if (!isResponding(nodes.get(standby))) return `${reason}: the node does not respond`;
+        try {
+          await setNewerCopiesAside(context, replication, { standby, volumes: restored });
+        } catch (error) {
+          return `${reason}: ${describeFailure(error)}`;
+        }
+      }
+      return undefined;
+    }
+
     function forget(name: string): void {
       replicators.get(name)?.stop();
       replicators.delete(name);
@@ -177,6 +199,14 @@ const volumeReplicationController: ControllerDescriptor = {
         }
         await recordConstraints(group);
         const primary = nodes.get(spec.nodeName);
+        const message = replication && (await keepNewerCopies(replication));
+        // The next cycle would delete that copy, and so would the deletion of the VolumeReplication.
+        const mayCycle = isResponding(primary) && isResponding(nodes.get(replication?.status?.standby ?? ""));
+        if (replication && message !== undefined && (mayCycle || group.members.length === 0)) {
+          await record(replication, { ...replication.status, phase: "Unprotected", message });
+          return { requeueAfterMs: keepRetryMs };
+        }
+
         const isDeleted = replication?.metadata.deletionTimestamp !== undefined;
         if (replication === undefined || group.members.length === 0 || (isDeleted && isResponding(primary))) {
           forget(name);

@@ -91,7 +91,9 @@ export class Promoter {
     if (refusal === undefined) await this.#finish();
     const { volumes } = this.#promotion;
     const message = refusal && `the failover was canceled: ${refusal}`;
-    await this.#writeStatus({ phase: "Waiting", promotion: undefined, message });
+    // The copy has become the volumes themselves.
+    const spent = refusal === undefined && { standby: undefined, formerStandby: undefined, copyTime: undefined };
+    await this.#writeStatus({ phase: "Waiting", promotion: undefined, message, ...spent });
     // Only that write proves that no other leader has committed the failover meanwhile.
     if (refusal !== undefined) await this.#discardDirectories(volumes);
   }

@@ -107,6 +107,11 @@ export class Replicator {
     const requeueAfterMs = refusal ? policy.intervalMs : cycles.runIfDue(primary, group, policy.intervalMs, enqueue);
     if (!cycles.isKnown && refusal === undefined) return { requeueAfterMs };
 
+    // The new standby cannot get its first copy from a primary that has lost the files.
+    const former = this.#context.nodes.get(view.replication.status?.formerStandby ?? "");
+    if (cycles.failure?.isOfPrimary && !cycles.copy && former && isNodeReady(former) && !refusalOf(view)(former))
+      return { status: { phase: "Unprotected", standby: former.metadata.name, failover: "Manual" }, requeueAfterMs: 0 };
+
     const isStandbyReady = isNodeReady(standbyNode);
     const failure = refusal ?? (isStandbyReady ? cycles.failure?.message : `the standby ${standby} is not ready`);
     const misfit = refusal ?? (isStandbyReady ? await this.#misfitOn(standby, view, fitMs) : undefined);

@@ -1,0 +1,22 @@
+/** Finds the standby copies that the cluster cannot make again if a node leaves. */
+import { type Client, listIfServed } from "#api/client/index.ts";
+import type { LeaveBlocker, LeaveInput } from "#cluster/membership/index.ts";
+import { standbysOf, type VolumeReplication, volumeReplications } from "../api/volume-replication.ts";
+
+export async function findLeaveBlockers(client: Client, { nodeName }: LeaveInput): Promise<readonly LeaveBlocker[]> {
+  return leaveBlockersOf(nodeName, await listIfServed(client, volumeReplications));
+}
+
+/** Only a cycle that has just succeeded shows that the primary still has its files. */
+export const leaveBlockersOf = (
+  nodeName: string,
+  replications: readonly VolumeReplication[],
+): readonly LeaveBlocker[] =>
+  replications
+    .filter((each) => standbysOf(each).includes(nodeName))
+    .filter(({ status }) => status!.copyTime !== undefined || status!.formerStandby === nodeName)
+    .map(({ metadata, spec }) => ({
+      type: "backup",
+      what: `This node may have the last copy of the replicated volumes of ${spec.namespace} on ${spec.nodeName}.`,
+      remedy: `Fix what "agent describe volumereplication ${metadata.name}" reports, or run "agent volume restore CLAIM --standby".`,
+    }));
