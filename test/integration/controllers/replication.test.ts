@@ -190,6 +190,18 @@ test("a restore of a lost volume sets the standby's copy aside, even if the stan
   expect(await api.names(volumeReplications)).toEqual([]);
 });
 
+test("files from an earlier failover do not keep a dead standby from being replaced", async () => {
+  await api.patch(volumes, "data", { metadata: { annotations: { [localVolumeAnnotations.newerFiles]: "m1/old" } } });
+  await api.patch(nodes, "m2", readiness(false));
+  const controller = await start({ phase: "Seeding", standby: "m3", formerStandby: "m2" }, (line) =>
+    line.endsWith("capture") ? Response.json(current.copy!.snapshots) : undefined,
+  );
+  await until(async () => {
+    await controller.reconcile(name);
+    return (await statusOf()).phase === "Current";
+  });
+});
+
 describe("a failover", () => {
   const setFenced = (fenced: boolean) =>
     api.patch(localVolumeInventories, "m1", {

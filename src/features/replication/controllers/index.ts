@@ -140,19 +140,16 @@ const volumeReplicationController: ControllerDescriptor = {
         await client.patch(volumeReplications, { name: metadata.name }, { spec: { promote: null } }, { type: "merge" });
     }
 
-    /** Returns why a standby may still have a copy that must be set aside. */
-    async function keepNewerCopies(replication: VolumeReplication): Promise<string | undefined> {
-      const restored = volumesWithLostFiles(
-        replication,
-        volumes.byIndex(byReplicatedNamespace, replication.spec.namespace),
-      );
-      for (const standby of restored.length === 0 ? [] : standbysOf(replication).filter((each) => nodes.get(each))) {
-        const reason = `cannot keep the copy of a restored volume on ${standby}`;
-        if (!isResponding(nodes.get(standby))) return `${reason}: the node does not respond`;
+    /** Returns why one of these standbys may still have a copy that must be set aside. */
+    async function keepNewerCopies(replication: VolumeReplication, standbys: readonly string[]) {
+      const all = volumes.byIndex(byReplicatedNamespace, replication.spec.namespace);
+      const restored = volumesWithLostFiles(replication, all);
+      for (const standby of restored.length === 0 ? [] : standbys) {
         try {
+          if (!isResponding(nodes.get(standby))) throw new Error("the node does not respond");
           await setNewerCopiesAside(context, replication, { standby, volumes: restored });
         } catch (error) {
-          return `${reason}: ${describeFailure(error)}`;
+          return `cannot keep the copy of a restored volume on ${standby}: ${describeFailure(error)}`;
         }
       }
       return undefined;
@@ -199,20 +196,22 @@ const volumeReplicationController: ControllerDescriptor = {
         }
         await recordConstraints(group);
         const primary = nodes.get(spec.nodeName);
-        const message = replication && (await keepNewerCopies(replication));
-        // The next cycle would delete that copy, and so would the deletion of the VolumeReplication.
-        const mayCycle = isResponding(primary) && isResponding(nodes.get(replication?.status?.standby ?? ""));
-        if (replication && message !== undefined && (mayCycle || group.members.length === 0)) {
+        // The next cycle would delete such a copy, and so would the deletion of the VolumeReplication. The other
+        // volumes must not wait for a standby that is down, or miss their failover.
+        const isEmpty = group.members.length === 0;
+        const isAwaited = (standby: string) => (isEmpty ? nodes.get(standby) : isResponding(nodes.get(standby)));
+        const message = replication && (await keepNewerCopies(replication, standbysOf(replication).filter(isAwaited)));
+        if (replication && message !== undefined && (isEmpty || isResponding(primary))) {
           await record(replication, { ...replication.status, phase: "Unprotected", message });
           return { requeueAfterMs: keepRetryMs };
         }
 
         const isDeleted = replication?.metadata.deletionTimestamp !== undefined;
-        if (replication === undefined || group.members.length === 0 || (isDeleted && isResponding(primary))) {
+        if (replication === undefined || isEmpty || (isDeleted && isResponding(primary))) {
           forget(name);
           if (isDeleted) await removeFinalizer(client, volumeReplications, replication, finalizer);
           else if (replication) await deleteObject(client, volumeReplications, replication);
-          else if (group.members.length > 0)
+          else if (!isEmpty)
             await createIfAbsent(client, volumeReplications, { metadata: { name, finalizers: [finalizer] }, spec });
           return undefined;
         }
