@@ -2,6 +2,8 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { isReplicatedVolume } from "#api/index.ts";
+import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import type { VolumeListRow } from "#features/volumes/problems/index.ts";
 import type { Agent } from "#lab/chaos/index.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -117,6 +119,30 @@ describe.skipIf(cannotRun(skipReason, noBtrfs))("replicated volumes on two nodes
     await machines.cli("volume", "restore", "data", "--yes");
     await untilCurrent();
     expect(await machines.exec("cat /data/unsynced")).toBe("new\n");
+    await machines.untilCopied();
+  });
+
+  step("a backup of a converted volume restores to a new claim as a replicated volume", async () => {
+    await machines.cli("backup", "restore", "--claim", "data", "--as", "second", "--yes");
+    const { spec } = await machines.json<PersistentVolumeClaim>("get", "pvc", "second");
+    expect(isReplicatedVolume(await machines.json<PersistentVolume>("get", "pv", spec.volumeName!))).toBe(true);
+    await machines.cli("delete", "pvc", "second");
+  });
+
+  step("restoring a backup over lost files keeps the standby's newer copy", async () => {
+    await machines.exec("echo newer > /data/newer");
+    await machines.untilCopied();
+    const keeper = standby;
+    await primary.sh(`btrfs subvolume delete ${await dataPath()}`);
+    await machines.untilProblem("VolumeMissingWithStandby");
+    await machines.cli("volume", "restore", "data", "--yes");
+    const { parameters } = await machines.untilProblem("VolumeHasNewerFiles");
+    const [node, directory] = String(parameters!["directory"]).split("/");
+    expect([node, await keeper.sh(`cat ${poolOf(keeper)}/volumes/${directory}/newer`)]).toEqual([
+      keeper.name,
+      "newer\n",
+    ]);
+    await untilCurrent();
     await machines.untilCopied();
   });
 
