@@ -45,11 +45,7 @@ export const mutations: readonly Mutation[] = [
     name: "acknowledge before fsync",
     isFoundEarly: true,
     edits: [
-      edit(
-        "src/store/member/log/wal.ts",
-        "await file.write(end, writer.view());\n      await file.sync();",
-        "await file.write(end, writer.view());",
-      ),
+      edit("src/store/member/log/wal.ts", "await file.sync();\n    this.#notedRun = run;", "this.#notedRun = run;"),
     ],
   },
   {
