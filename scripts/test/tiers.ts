@@ -126,7 +126,7 @@ export const tierRules: readonly Row[] = [
   ["test/attack/runtime/escapes", "e2e", "root", "busybox"],
   ["test/{conformance/runtime,integration/kubelet}/embedded", "e2e", "root", "busybox"],
   ["src/node/runtime/images/images", "e2e", "root", "registry"],
-  ["src/node/runtime/{images/sources,embedded/device-cgroup,embedded/shim/spawn}", "e2e", "root"],
+  ["src/node/runtime/{images/sources,embedded/device-cgroup}", "e2e", "root"],
   ["src/node/proxy/dataplanes/{dataplane,conntrack-settings}", "e2e", "root"],
   [
     "src/node/{network/{network,cni/cni-network,docker-dns,dual-stack,router},policy/nft-policy-table,dns/address}",

@@ -3,6 +3,7 @@
  * cannot change its host's settings. Directories from `testDirectory` and this repository have the same paths inside.
  */
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { shutDownFileSystem } from "#lab/chaos/loop-disk.ts";
 import type { SegmentMachine } from "#lab/chaos/segment.ts";
@@ -136,9 +137,10 @@ export class SystemdMachine implements AsyncDisposable {
         signalProcess(identifyProcess(Number(pid)), signals.SIGSTOP);
       return true;
     });
-    const canary = `/proc/${this.#init}/root/canary`;
-    writeFileSync(canary, "unsynced");
-    const fd = openSync(canary, "r");
+    const root = `/proc/${this.#init}/root`;
+    // A test may have made the disk read-only.
+    await Promise.allSettled([writeFile(`${root}/canary`, "unsynced")]);
+    const fd = openSync(root, "r");
     shutDownFileSystem(fd);
     closeSync(fd);
     await this.#kill();
