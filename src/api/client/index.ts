@@ -22,6 +22,7 @@ export { undefinedIfNotFound, listIfServed } from "./if-found.ts";
 export { createInformer, type InformerOptions, type RunningInformer } from "./informer/informer.ts";
 export { createInformerSet, type InformerSet } from "./informer/informer-set.ts";
 export {
+  extensionOf,
   findKubeconfigEntry,
   type Kubeconfig,
   type KubeconfigConnection,

@@ -161,7 +161,8 @@ function clusterOf({ clusters }: Kubeconfig, chosen: Fields): KubeconfigConnecti
   return { id, servers, floatingServer: string(extension, "floatingServer") };
 }
 
-function extensionOf({ extensions }: Fields): Fields {
+/** Returns kubun's extension of a kubeconfig's cluster, or an empty object. */
+export function extensionOf({ extensions }: Fields): Fields {
   const entries = Array.isArray(extensions) ? (extensions as ({ name?: string; extension?: Fields } | null)[]) : [];
   return entries.find((each) => each?.name === clusterExtensionName)?.extension ?? {};
 }

@@ -12,7 +12,7 @@ const generate = (certificate: string, servers: readonly string[], id = "id-1") 
   dumpYaml({
     clusters: servers.map((name) => ({
       name,
-      cluster: { server: `https://${name}`, extensions: [{ extension: { id } }] },
+      cluster: { server: `https://${name}`, extensions: [{ name: "kubun.dev/cluster", extension: { id } }] },
     })),
     users: [{ name: "admin", user: { "client-certificate-data": certificate } }],
     contexts: servers.map((name) => ({ name, context: { cluster: name, user: "admin" } })),
@@ -55,7 +55,11 @@ test.each([
 
 test("the stump of a truncated entry is not taken for the user's", () => {
   const stump = "- cluster:\n    certificate-authority-data: LS0tL";
-  expect(rewrite(`clusters:\n- cluster: {extensions: [{extension: {id: id-1}}]}\n  name: m1\n${stump}`)).toBe(renewed);
+  expect(
+    rewrite(
+      `clusters:\n- cluster: {extensions: [{name: kubun.dev/cluster, extension: {id: id-1}}]}\n  name: m1\n${stump}`,
+    ),
+  ).toBe(renewed);
 });
 
 test("edits are not read through a symlink, which another user could have planted", () => {

@@ -2,6 +2,7 @@ import { createPrivateKey } from "node:crypto";
 import { existsSync, lstatSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import {
+  extensionOf,
   type Kubeconfig,
   type KubeconfigEntry,
   KubeconfigError,
@@ -143,10 +144,8 @@ export function withUserEdits(path: string, text: string, clusterId: string): st
 function formerIdOf({ clusters: [own] }: Kubeconfig, edited: Kubeconfig): string | undefined {
   const caOf = (entry: KubeconfigEntry | undefined) => entry?.cluster?.["certificate-authority-data"];
   const former = edited.clusters.find((each) => each.name === own?.name && caOf(own) && caOf(each) === caOf(own));
-  const [first] = [former?.cluster?.["extensions"]].flat() as (
-    { readonly extension?: Partial<ClusterExtension> } | undefined
-  )[];
-  return first?.extension?.id;
+  const id = extensionOf(former?.cluster ?? {})["id"];
+  return typeof id === "string" ? id : undefined;
 }
 
 /** The node owns its cluster's addresses and the administrator's certificate. Everything else belongs to the user. */
