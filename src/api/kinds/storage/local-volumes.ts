@@ -238,9 +238,7 @@ export function usesVolume(pod: Pod, volume: Draft<PersistentVolume>): boolean {
         each.ephemeral ? `${metadata.name}-${each.name}` : each.persistentVolumeClaim?.claimName,
       ),
     );
-  let names = claimNames.get(pod);
-  if (names === undefined) claimNames.set(pod, (names = findNames()));
-  return names.has(name);
+  return claimNames.getOrInsertComputed(pod, findNames).has(name);
 }
 
 /** Returns the pods that use a claim, or will when they start. */
