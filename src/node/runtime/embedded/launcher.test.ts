@@ -16,10 +16,11 @@ for (const architecture of ["x64", "arm64"] as const) {
   const runner = runnerFor(architecture);
 
   function run(steps: readonly SyscallStep[], statusFd = 2) {
-    const [launcher, image] = ["launcher", "image"].map((name) => join(testDirectory("/var/tmp"), name));
-    writeFileSync(launcher!, launcherProgram(architecture), { mode: 0o755 });
-    writeFileSync(image!, encodeImage(architecture, steps, statusFd));
-    const { stdout, stderr, exitCode } = Bun.spawnSync([...runner!, launcher!], { stdin: Bun.file(image!) });
+    const launcher = join(testDirectory("/var/tmp"), "launcher");
+    const image = join(testDirectory("/var/tmp"), "image");
+    writeFileSync(launcher, launcherProgram(architecture), { mode: 0o755 });
+    writeFileSync(image, encodeImage(architecture, steps, statusFd));
+    const { stdout, stderr, exitCode } = Bun.spawnSync([...runner!, launcher], { stdin: Bun.file(image) });
     const failure = stderr.length === 0 ? [] : [stepIndexOf(stderr.readUInt32LE(0)), stderr.readUInt32LE(8)];
     return { text: stdout.toString(), exitCode, failure };
   }
