@@ -31,7 +31,8 @@ import {
 } from "../api/index.ts";
 import { describeFailure } from "./cycles.ts";
 import { movingMarkOf, type ReplicationGroup, replicationGroupOf, sourceOf } from "./group.ts";
-import { setNewerCopiesAside, volumesWithLostFiles } from "./newer-copies.ts";
+import { volumesWithLostFiles } from "../api/lost-files.ts";
+import { setNewerCopiesAside } from "./newer-copies.ts";
 import { constraintsAnnotationOf } from "./placement.ts";
 import { isResponding, replicationPolicyOf } from "./plan.ts";
 import { Promoter } from "./promotion.ts";

@@ -9,12 +9,6 @@ import type { PersistentVolume } from "#api/types/core.v1.ts";
 import type { ControllerContext } from "#control/controllers/public.ts";
 import { standbyRoutes, type VolumeReplication } from "../api/index.ts";
 
-/** Returns the volumes that have left lost files on the replication's primary. */
-export const volumesWithLostFiles = ({ spec }: VolumeReplication, volumes: readonly PersistentVolume[]) =>
-  volumes.filter((volume) =>
-    formerDirectoriesOf(volume, "newerFiles").some((id) => id.startsWith(`${spec.nodeName}/`)),
-  );
-
 /** Turns the copies of those files into directories, which their volumes then list as newer files. Idempotent. */
 export async function setNewerCopiesAside(
   context: Pick<ControllerContext, "world" | "client">,

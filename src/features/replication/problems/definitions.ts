@@ -22,4 +22,10 @@ export const replicationProblemDefinitions = {
     remedy:
       "Fix the cause given in the message. Automatic failover needs three nodes, and room for the pods on the standby.",
   },
+  StandbyCopyNotSetAside: {
+    severity: "warning",
+    dependsOn: nodeDownCodes,
+    what: "The volume was restored. Its former standby may have newer files, which could not be set aside yet.",
+    remedy: "Fix the cause given in the message, for example by starting the standby node. kubun retries by itself.",
+  },
 } satisfies Record<string, ProblemDefinition>;

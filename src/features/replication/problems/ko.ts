@@ -17,4 +17,8 @@ export const replicationProblemsKorean: Readonly<Record<keyof typeof replication
     remedy:
       "메시지에 나온 원인을 해결하세요. 자동 장애 조치에는 노드 세 개와, 대기 노드에 파드를 실행할 여유가 필요합니다.",
   },
+  StandbyCopyNotSetAside: {
+    what: "볼륨이 복원되었습니다. 이전 대기 노드에 더 새로운 파일이 있을 수 있지만, 아직 따로 보관하지 못했습니다.",
+    remedy: "대기 노드를 시작하는 등, 메시지에 나온 원인을 해결하세요. kubun이 자동으로 다시 시도합니다.",
+  },
 };

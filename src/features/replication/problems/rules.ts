@@ -1,12 +1,14 @@
 /** Reports replicated volumes that would not survive the loss of their node. */
 import type { RuleContext } from "#api/problems/index.ts";
 import { isLocalVolumeUsed, localVolumeAnnotations, localVolumeNodeOf } from "#api/index.ts";
+import { volumesWithLostFiles } from "../api/lost-files.ts";
 import { replicationNameOfVolume } from "../api/volume-replication.ts";
 import type { ReplicationFinding } from "./definitions.ts";
 import type { ReplicationState } from "./state.ts";
 
 export function* replicationProblems(state: ReplicationState, context: RuleContext): Iterable<ReplicationFinding> {
   if (state.volumeReplications === undefined) return;
+  yield* copiesNotSetAside(state, context);
   const replications = new Map(state.volumeReplications.map((each) => [each.metadata.name, each]));
   for (const volume of state.persistentVolumes ?? []) {
     const name = replicationNameOfVolume(volume);
@@ -28,5 +30,23 @@ export function* replicationProblems(state: ReplicationState, context: RuleConte
       yield { code: "StandbyBehind", ...common, node: standby, parameters: { standby, copyTime } };
     else if (phase === "Current" && detail !== undefined)
       yield { code: "FailoverManual", ...common, node: standby, parameters: { standby, node } };
+  }
+}
+
+/** A VolumeReplication outlives its last volume only while a standby's copy of a restored volume is not set aside. */
+function* copiesNotSetAside(state: ReplicationState, context: RuleContext): Iterable<ReplicationFinding> {
+  const { persistentVolumes = [], volumeReplications = [] } = state;
+  const inUse = new Set(persistentVolumes.map(replicationNameOfVolume));
+  for (const replication of volumeReplications) {
+    const { name } = replication.metadata;
+    const { phase, message: detail, standby, lastTransitionTime: since } = replication.status ?? {};
+    if (inUse.has(name) || phase !== "Unprotected" || !context.isOverdue(since)) continue;
+    for (const volume of volumesWithLostFiles(replication, persistentVolumes)) {
+      const { namespace, name: claimName = "" } = volume.spec.claimRef ?? {};
+      if (namespace !== replication.spec.namespace) continue;
+      const object = { kind: "PersistentVolumeClaim", namespace, name: claimName };
+      const command = `agent describe volumereplication ${name}`;
+      yield { code: "StandbyCopyNotSetAside", object, node: standby, since, detail, command };
+    }
   }
 }
