@@ -259,3 +259,31 @@ describe("a failover", () => {
     expect(controller.writes.filter((line) => line.startsWith("DELETE nodes/"))).toEqual([]);
   });
 });
+
+describe("a manual failover", () => {
+  async function promote(respond: Parameters<typeof start>[1]) {
+    const controller = await start({ phase: "Current", standby: "m2" }, respond);
+    await api.patch(volumeReplications, name, { spec: { promote: true } });
+    await controller.reconcile(name);
+    return controller;
+  }
+
+  test("uses the copy that the standby has once its last transfer has ended", async () => {
+    const snapshots = [{ directory, generation: "f".repeat(16) }];
+    const stopped = { ...current, copy: { ...current.copy, snapshots } };
+    await promote((line) => line.endsWith("/stop-transfer") && Response.json(stopped));
+    expect((await statusOf()).promotion!.volumes).toMatchObject([{ generation: "f".repeat(16) }]);
+  });
+
+  test.each(["stop-transfer", "promote"])("that fails at %s still says why after the next cycle", async (action) => {
+    const controller = await promote((line) => {
+      if (line.endsWith(`/replication/${action}`)) return new Response("disk error", { status: 500 });
+      return line.endsWith("/stop-transfer") && Response.json(current);
+    });
+    await until(async () => {
+      await controller.reconcile(name);
+      return (await statusOf()).phase === "Current";
+    });
+    expect((await statusOf()).promotionError).toContain("disk error");
+  });
+});

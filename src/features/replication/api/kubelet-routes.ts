@@ -93,6 +93,8 @@ export const standbyRoutes = {
   }),
   /** Fetches the snapshots that the standby lacks, and then replaces its copy in one step. */
   sync: post("sync", syncRequest, completion, 30_000),
+  /** Aborts the transfer in progress. The returned copy does not change until the next `sync`. */
+  stopTransfer: post("stop-transfer", v.object({ name }), standbyState, 30_000),
   /** Creates writable volume directories from the copy. Idempotent. The pods wait meanwhile, even if the primary returns. */
   promote: post("promote", promoteRequest, completion, 2 * 60_000),
 };

@@ -45,6 +45,8 @@ export interface VolumeReplicationStatus {
   /** The copy has all writes before this time (RFC 3339). Set only in `Behind`, `Waiting` and `FailingOver`. */
   readonly copyTime?: string | undefined;
   readonly promotion?: Promotion | undefined;
+  /** Why the last failover was refused or canceled. Unlike `message`, it remains when the cycles resume. */
+  readonly promotionError?: string | undefined;
 }
 
 /** A failover in progress. */
@@ -133,5 +135,6 @@ export const { reference: volumeReplications, definition: volumeReplicationDefin
         isCommitted: booleanProperty,
         isFenced: booleanProperty,
       }),
+      promotionError: stringProperty,
     }),
   });

@@ -59,10 +59,12 @@ export class Cycles {
     return intervalMs;
   }
 
-  async probe(signal?: AbortSignal): Promise<StandbyState> {
+  async probe(options: { readonly signal?: AbortSignal; readonly stopsTransfer?: boolean }): Promise<StandbyState> {
+    const { signal, stopsTransfer } = options;
     const askedMs = this.#nowMs();
     const caller = { ...this.#context, ...(signal && { signal }) };
-    const state = await callKubelet(caller, this.standby, standbyRoutes.state, { name: this.#name });
+    const route = stopsTransfer ? standbyRoutes.stopTransfer : standbyRoutes.state;
+    const state = await callKubelet(caller, this.standby, route, { name: this.#name });
     // A standby that has restarted no longer knows the age of its copy, but this leader may.
     const isKnown =
       state.copy?.ageMs === undefined && this.#copy && equalJson(state.copy?.snapshots, snapshotsOf(this.#copy.copy));
@@ -82,7 +84,7 @@ export class Cycles {
     let nodeName = this.standby;
     let isOfStandby = true;
     try {
-      const { isReceiving, hasPoolFailed, copy } = await this.probe(signal);
+      const { isReceiving, hasPoolFailed, copy } = await this.probe({ signal });
       // Any other failed transfer may be the primary's fault, and another standby would fare no better.
       isOfStandby = hasPoolFailed;
       // The previous leader has started a transfer, which may have run for hours.

@@ -135,9 +135,12 @@ const volumeReplicationController: ControllerDescriptor = {
       const message = keepsMessage ? status.message : next.message;
       if (message !== status?.message) messageWrittenMs.set(metadata.name, clock.monotonicMs());
       const lastTransitionTime = isSamePhase ? status.lastTransitionTime : formatTime(clock.now());
-      await writeStatus(client, volumeReplications, replication, { ...next, message, lastTransitionTime });
+      const isRefused = spec.promote && !next.promotion;
+      const promotionError = isRefused ? next.message : status?.promotionError;
+      const changes = { message, lastTransitionTime, promotionError };
+      await writeStatus(client, volumeReplications, replication, { ...next, ...changes });
       // A request that cannot be carried out now must not take effect later.
-      if (spec.promote && !next.promotion)
+      if (isRefused)
         await client.patch(volumeReplications, { name: metadata.name }, { spec: { promote: null } }, { type: "merge" });
     }
 

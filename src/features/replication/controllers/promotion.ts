@@ -93,7 +93,7 @@ export class Promoter {
     const message = refusal && `the failover was canceled: ${refusal}`;
     // The copy has become the volumes themselves.
     const spent = refusal === undefined && { standby: undefined, formerStandby: undefined, copyTime: undefined };
-    await this.#writeStatus({ phase: "Waiting", promotion: undefined, message, ...spent });
+    await this.#writeStatus({ phase: "Waiting", promotion: undefined, message, promotionError: message, ...spent });
     // Only that write proves that no other leader has committed the failover meanwhile.
     if (refusal !== undefined) await this.#discardDirectories(volumes);
   }

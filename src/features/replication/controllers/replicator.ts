@@ -245,7 +245,8 @@ export class Replicator {
     };
     if (cycles === undefined) return waiting("the volumes have no standby");
     cycles.cancel();
-    const failure = await this.#probe(cycles);
+    // The primary may be healthy. A transfer that finished later would replace the copy, and cancel the failover.
+    const failure = await this.#probe(cycles, { stopsTransfer: replication.spec.promote === true });
     // The new standby cannot finish its first copy without the primary.
     if (!failure && !cycles.copy && isNodeReady(this.#context.nodes.get(formerStandby ?? "")))
       return { status: { phase: "Waiting", standby: formerStandby }, requeueAfterMs: 0 };
@@ -273,10 +274,10 @@ export class Replicator {
   }
 
   /** Returns why the standby's state is unknown. */
-  async #probe(cycles: Cycles): Promise<string | undefined> {
+  async #probe(cycles: Cycles, { stopsTransfer = false } = {}): Promise<string | undefined> {
     const { standby } = cycles;
     if (!isNodeReady(this.#context.nodes.get(standby))) return `the standby ${standby} is not ready`;
-    return cycles.probe().then(
+    return cycles.probe({ stopsTransfer }).then(
       () => undefined,
       (error: unknown) => `${standby}: ${describeFailure(error)}`,
     );

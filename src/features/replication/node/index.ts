@@ -85,6 +85,7 @@ export function replicationExtension(host: ReplicationHost): KubeletExtension {
       router.serveToNodes(primaryRoutes.stream, (request, actsFor, signal) => primary.stream(request, actsFor, signal));
       router.serve(standbyRoutes.state, (request) => standby!.state(touch(request).name));
       router.serve(standbyRoutes.sync, (request) => standby!.sync(touch(request)));
+      router.serve(standbyRoutes.stopTransfer, (request) => standby!.stopTransfer(touch(request).name));
       router.serve(standbyRoutes.promote, async (request, signal) => {
         await standby!.promote(touch(request), signal);
         return true;

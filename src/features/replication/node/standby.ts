@@ -95,9 +95,12 @@ export class Standby {
     return raceTimeout(this.#kubelet.world.clock, waitMs, { result: done.then(() => true), late: false });
   }
 
+  stopTransfer(name: string): Promise<StandbyState> {
+    return this.#afterTransfer(name, () => this.state(name));
+  }
+
   promote({ name, volumes }: PromoteRequest, signal: AbortSignal): Promise<void> {
-    this.#syncs.get(name)?.abort.abort();
-    return this.#locks.run(name, async () => {
+    return this.#afterTransfer(name, async () => {
       const snapshots = (await this.state(name)).copy?.snapshots;
       if (volumes.some(({ sourceDirectory, generation }) => generationOf(snapshots, sourceDirectory) !== generation))
         throw new Error("the copy has changed since the failover began");
@@ -110,8 +113,7 @@ export class Standby {
   }
 
   remove(name: string): Promise<void> {
-    this.#syncs.get(name)?.abort.abort();
-    return this.#locks.run(name, async () => {
+    return this.#afterTransfer(name, async () => {
       for (const each of [this.#syncs, this.#confirmed, this.#failures, this.#withoutPool]) each.delete(name);
       await this.tree.remove(name);
     });
@@ -121,12 +123,17 @@ export class Standby {
     for (const { abort } of this.#syncs.values()) abort.abort();
   }
 
+  /** Aborts the transfer in progress, and runs `action` once it has ended. */
+  #afterTransfer<T>(name: string, action: () => Promise<T>): Promise<T> {
+    this.#syncs.get(name)?.abort.abort();
+    return this.#locks.run(name, action);
+  }
+
   #begin(request: SyncRequest): Sync {
     const { name, id, ageMs } = request;
-    this.#syncs.get(name)?.abort.abort();
     const abort = new AbortController();
     const capturedMs = this.#nowMs() - ageMs;
-    const done = this.#locks.run(name, () => this.#update(request, capturedMs, abort));
+    const done = this.#afterTransfer(name, () => this.#update(request, capturedMs, abort));
     const sync: Sync = { id, abort, done, isRunning: true };
     void Promise.allSettled([done]).then(() => (sync.isRunning = false));
     this.#syncs.set(name, sync);

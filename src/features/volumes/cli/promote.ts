@@ -71,7 +71,7 @@ export async function planPromotion(io: Io, argument: string, options: Promotion
         advice: `It continues in the cluster. Follow it with "agent get volumereplication ${name}".`,
       });
       if (localDirectoryOf(await client.get(persistentVolumes, { name: found.volume.metadata.name })) === directory)
-        throw new UsageError(`${claimName} has not failed over: ${outcome?.status?.message ?? "try again"}`);
+        throw new UsageError(`${claimName} has not failed over: ${outcome?.status?.promotionError ?? "try again"}`);
 
       await awaitStoppedPods(io, client, (pod) => members.some((volume) => usesVolume(pod, volume)), namespace);
       print({ text: claims.map((each) => `persistentvolumeclaim/${each} is on ${standby}\n`).join(""), data });
