@@ -417,7 +417,7 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
       {
         metadata: { name: "r" },
         spec: { hostPath: { path: "/srv" } },
-        status: { phase: "Succeeded", node: "n1", rewoundTo: ago(600) },
+        status: { phase: "Succeeded", node: "n1", rewoundToTime: ago(600) },
       },
     ],
   },

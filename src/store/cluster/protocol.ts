@@ -133,7 +133,7 @@ const replacementAnswerSchema = v.variant("type", [
   /** The server must discard its replica, and start with this member ID. */
   v.object({ type: v.literal("granted"), memberId: v.number() }),
   /** A `deferred` request succeeds later without an administrator. */
-  v.object({ type: v.picklist(["deferred", "refused"]), why: v.string() }),
+  v.object({ type: v.picklist(["deferred", "refused"]), reason: v.string() }),
   v.object({ type: v.literal("removed") }),
 ]);
 export type ReplacementAnswer = Infer<typeof replacementAnswerSchema>;

@@ -29,13 +29,13 @@ test("a replacement changes the member ID, and keeps the server's key and role",
 test("a repeated request gets the same ID only until the new member has run", () => {
   const replaced = serverRecord(3, { memberId: 7, ...replacedAgo(0) });
   expect(plan([{ ...replaced, admittedMs: nowMs }])).toEqual({ answer: { type: "granted", memberId: 7 } });
-  expect(plan([replaced])).toEqual({ answer: { type: "refused", why: expect.any(String) } });
+  expect(plan([replaced])).toEqual({ answer: { type: "refused", reason: expect.any(String) } });
 });
 
 test("nothing changes for a removed server, or for a clone of a working server", () => {
   expect(plan([])).toEqual({ answer: { type: "removed" } });
   expect(plan([serverRecord(3)], { activeMembers: [1, 3] })).toEqual({
-    answer: { type: "deferred", why: expect.any(String) },
+    answer: { type: "deferred", reason: expect.any(String) },
   });
 });
 

@@ -37,12 +37,12 @@ export function planReplacement(failed: FailedReplica, input: ReplacementInput):
   const record = servers.find(({ name }) => name === failed.name);
   if (record === undefined) return { answer: { type: "removed" } };
   if (activeMembers.includes(record.memberId))
-    return { answer: { type: "deferred", why: "its member still responds to the leader" } };
+    return { answer: { type: "deferred", reason: "its member still responds to the leader" } };
 
   if (record.memberId !== failed.memberId) {
     const hasMissedAnswer = unfinishedReplacementOf(record)?.formerMemberId === failed.memberId;
     if (hasMissedAnswer) return { answer: { type: "granted", memberId: record.memberId } };
-    return { answer: { type: "refused", why: "the cluster knows this server under another member ID" } };
+    return { answer: { type: "refused", reason: "the cluster knows this server under another member ID" } };
   }
 
   const recent = record.replacements?.filter(({ timeMs }) => Math.abs(nowMs - timeMs) < dayMs) ?? [];
@@ -60,16 +60,16 @@ function findObstacle(
   recentCount: number,
   { servers, activeMembers, nowMs }: ReplacementInput,
 ): ReplacementAnswer | undefined {
-  if (!failed.wantsReplacement) return { type: "deferred", why: "it has not asked for a new replica" };
+  if (!failed.wantsReplacement) return { type: "deferred", reason: "it has not asked for a new replica" };
   if (recentCount >= replacementsPerDayMax)
-    return { type: "refused", why: `it was already replaced ${recentCount} times in 24 hours` };
+    return { type: "refused", reason: `it was already replaced ${recentCount} times in 24 hours` };
 
   const busy = servers.find((server) => {
     const replacement = unfinishedReplacementOf(server);
     if (replacement === undefined || server.name === failed.name) return false;
     return activeMembers.includes(server.memberId) || Math.abs(nowMs - replacement.timeMs) < absenceMsMax;
   });
-  return busy && { type: "deferred", why: `${busy.name} is replacing its replica first` };
+  return busy && { type: "deferred", reason: `${busy.name} is replacing its replica first` };
 }
 
 /** A server removes `admittedMs` from its record once it has caught up. */

@@ -36,5 +36,5 @@ export async function handleStoreFailure(
   const value = encodeRecord(v.parse(nodeRecordSchema, record));
   const put = { type: "put", key: nodeRecordKey(record.name), value } as const;
   const { succeeded } = await storage.txn({ compare: unchanged, success: [put], failure: [] });
-  return succeeded ? answer : { type: "deferred", why: "the servers are changing" };
+  return succeeded ? answer : { type: "deferred", reason: "the servers are changing" };
 }

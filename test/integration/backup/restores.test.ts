@@ -563,7 +563,7 @@ describe("a host path restore", () => {
       node: "m1",
       message,
       warnings: [],
-      rewoundTo: expect.any(String),
+      rewoundToTime: expect.any(String),
     });
     const job = {
       path: "/srv",
@@ -659,7 +659,7 @@ describe("a host path restore", () => {
       node: "m2",
       message: "the files are in m2:/srv",
       warnings: [],
-      rewoundTo: expect.any(String),
+      rewoundToTime: expect.any(String),
     });
     const { items } = await api.client.list(deployments, {});
     const moved = items.filter(({ spec }) => spec.template.spec.nodeSelector?.["kubernetes.io/hostname"] === "m2");

@@ -252,7 +252,7 @@ describe("a failover", () => {
   test("that another leader has committed is not undone by the deposed one", async () => {
     const controller = await begin(async (line) => {
       if (!line.endsWith("/promote")) return undefined;
-      await api.patch(volumeReplications, name, { status: { promotion: { isCommitted: true } } });
+      await api.patch(volumeReplications, name, { status: { promotion: { committed: true } } });
       return new Response("the connection was lost", { status: 500 });
     });
     await expect(controller.reconcile(name)).rejects.toMatchObject({ code: 409 });

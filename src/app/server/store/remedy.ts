@@ -19,10 +19,10 @@ export function remedyOf({ nodeName, dataDirectory, hasPeers, isDiskWritable, an
     return `If the files are on another disk, mount it. Otherwise run ${recover}, which first shows the newest intact state and what would be lost.`;
 
   if (answer?.type === "deferred")
-    return `No action is needed. The server fetches a new replica shortly: ${answer.why}.`;
+    return `No action is needed. The server fetches a new replica shortly: ${answer.reason}.`;
   if (answer?.type === "refused") {
     return (
-      `The replica is not replaced automatically, because ${answer.why}. Check the disk, and replace it if it is ` +
+      `The replica is not replaced automatically, because ${answer.reason}. Check the disk, and replace it if it is ` +
       `failing. Then run "agent member remove ${nodeName}" on another server; ${rejoinAdvice}.`
     );
   }

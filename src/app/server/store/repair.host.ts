@@ -163,7 +163,7 @@ class ReplicaRepair {
           { failure },
         );
         if (replacement !== undefined) return replacement;
-        if (type === "former") return { type: "refused", why: "the cluster was restored without this server" };
+        if (type === "former") return { type: "refused", reason: "the cluster was restored without this server" };
       } catch (error) {
         world.log.debug("failed to report the store's failure", { server: peer.name, error });
       }

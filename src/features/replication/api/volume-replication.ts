@@ -53,11 +53,11 @@ export interface VolumeReplicationStatus {
 export interface Promotion {
   readonly volumes: readonly PromotedVolume[];
   /** A manual failover does not need the primary's fence. */
-  readonly isManual: boolean;
+  readonly manual: boolean;
   /** Set once the standby has the new directories. The failover can then no longer be canceled. */
-  readonly isCommitted?: boolean;
-  /** Set with `isCommitted`, if the primary has certainly stopped the pods. */
-  readonly isFenced?: boolean;
+  readonly committed?: boolean;
+  /** Set with `committed`, if the primary has certainly stopped the pods. */
+  readonly fenced?: boolean;
 }
 
 export interface PromotedVolume {
@@ -131,9 +131,9 @@ export const { reference: volumeReplications, definition: volumeReplicationDefin
             capacityBytes: countProperty,
           }),
         ),
-        isManual: booleanProperty,
-        isCommitted: booleanProperty,
-        isFenced: booleanProperty,
+        manual: booleanProperty,
+        committed: booleanProperty,
+        fenced: booleanProperty,
       }),
       promotionError: stringProperty,
     }),

@@ -87,7 +87,7 @@ export class Promoter {
       const patch = { metadata: { resourceVersion: metadata.resourceVersion }, spec: { promote: null } };
       this.#replication = await client.patch(volumeReplications, { name: metadata.name }, patch, { type: "merge" });
     }
-    const refusal = this.#promotion.isCommitted ? undefined : await this.#prepare();
+    const refusal = this.#promotion.committed ? undefined : await this.#prepare();
     if (refusal === undefined) await this.#finish();
     const { volumes } = this.#promotion;
     const message = refusal && `the failover was canceled: ${refusal}`;
@@ -119,7 +119,7 @@ export class Promoter {
     for (const pod of pods.filter(({ metadata }) => !metadata.deletionTimestamp))
       await evictPod(client, pod, { reason: "VolumeFailover", message, nowMs: world.clock.now() });
     const isFenced = await this.#hasFenceExpired(pods);
-    if (!isFenced && !this.#promotion.isManual) return `${nodeName} has returned or has lifted its fence`;
+    if (!isFenced && !this.#promotion.manual) return `${nodeName} has returned or has lifted its fence`;
 
     try {
       const request = { name, volumes: [...this.#promotion.volumes] };
@@ -127,7 +127,7 @@ export class Promoter {
     } catch (error) {
       return `${this.#standby}: ${describeFailure(error)}`;
     }
-    await this.#writeStatus({ promotion: { ...this.#promotion, isCommitted: true, isFenced } });
+    await this.#writeStatus({ promotion: { ...this.#promotion, committed: true, fenced: isFenced } });
     return undefined;
   }
 
@@ -143,7 +143,7 @@ export class Promoter {
   async #finish(): Promise<void> {
     const { client, world, storage } = this.#context;
     const { spec, status } = this.#replication;
-    const { isManual, isFenced } = this.#promotion;
+    const { manual: isManual, fenced: isFenced } = this.#promotion;
     const switched: PersistentVolume[] = [];
     for (const { name, sourceDirectory, targetDirectory } of this.#promotion.volumes) {
       const volume = await undefinedIfNotFound(client.get(volumeResource, { name }));

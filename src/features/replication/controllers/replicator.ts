@@ -283,7 +283,7 @@ export class Replicator {
     );
   }
 
-  #begin(members: readonly Member[], isManual: boolean): ReplicationStep {
+  #begin(members: readonly Member[], manual: boolean): ReplicationStep {
     const { standby, copy } = this.#cycles!;
     const { clock, random } = this.#context.world;
     const unique = random.uuid().slice(0, 8);
@@ -297,7 +297,7 @@ export class Replicator {
     this.#promotedMs = this.#nowMs();
     // A standby must not claim writes from the future.
     const copyTime = [copy!.copyTime, formatTime(clock.now())].toSorted()[0];
-    return { status: { phase: "FailingOver", standby, copyTime, promotion: { volumes, isManual } }, requeueAfterMs: 0 };
+    return { status: { phase: "FailingOver", standby, copyTime, promotion: { volumes, manual } }, requeueAfterMs: 0 };
   }
 
   #nowMs(): number {

@@ -89,12 +89,12 @@ export function* rewindProblems({ persistentVolumeClaims = [], restores = [] }: 
     }
   }
   for (const { metadata, spec, status } of restores) {
-    if (!status?.rewoundTo || !spec.hostPath) continue;
+    if (!status?.rewoundToTime || !spec.hostPath) continue;
     yield {
       code: "HostPathRewound",
       ...withDescribeCommand("Restore", metadata, "kubun.dev"),
       since: status.lastTransitionTime,
-      parameters: { path: hostPathId(status.node ?? "", spec.hostPath.path), backupTime: status.rewoundTo },
+      parameters: { path: hostPathId(status.node ?? "", spec.hostPath.path), backupTime: status.rewoundToTime },
       detail: status.message,
     };
   }

@@ -55,7 +55,7 @@ export interface RestoreStatus {
   /** Destination directory for each volume. */
   readonly directories?: readonly string[];
   /** The time of the backup, if it has replaced a host path in place. Such a Restore is kept until it is deleted. */
-  readonly rewoundTo?: string | undefined;
+  readonly rewoundToTime?: string | undefined;
 }
 
 export const { reference: restores, definition: restoreDefinition } = defineBundledKind<Restore>({
@@ -133,6 +133,8 @@ export const { reference: restores, definition: restoreDefinition } = defineBund
     lastTransitionTime: stringProperty,
     node: stringProperty,
     directories: arrayProperty(stringProperty),
-    rewoundTo: describedStringProperty("The time that a host path went back to. Delete the Restore to acknowledge it."),
+    rewoundToTime: describedStringProperty(
+      "The time that a host path went back to. Delete the Restore to acknowledge it.",
+    ),
   }),
 });

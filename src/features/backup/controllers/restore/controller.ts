@@ -72,7 +72,7 @@ export const restoreController = defineController<Restore, BackupOptions>({
       afterError,
       backoffMs: (failingMs) => Math.min(retryMs.max, Math.max(retryMs.first, failingMs / 4)),
       isKept: (restore) =>
-        hasUnacknowledgedWarnings(restore) || restore.status?.rewoundTo !== undefined || isOwner(restore),
+        hasUnacknowledgedWarnings(restore) || restore.status?.rewoundToTime !== undefined || isOwner(restore),
       report(restore, { error }) {
         if (error !== undefined && error !== restore.status?.error)
           recorder.event(restore, { type: "Warning", reason: "RestoreFailed", message: error });

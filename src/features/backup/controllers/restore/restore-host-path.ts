@@ -108,7 +108,7 @@ export class HostPathRestore {
       node: nodeName,
       message: isKept ? `${where} exists and was left unchanged` : `the files are in ${where}${aside}`,
       warnings: isKept && isMove ? [warning] : lostFiles,
-      ...(isRewind && { rewoundTo: backupTimeOf(this.#backup) }),
+      ...(isRewind && { rewoundToTime: backupTimeOf(this.#backup) }),
     };
   }
 
