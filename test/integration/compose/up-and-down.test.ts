@@ -65,6 +65,14 @@ describe("down", () => {
     expect([await project.pods(), await project.objects()]).toEqual([[], []]);
   });
 
+  test("keeps a Service that a user has created with the project's labels", async () => {
+    const project = await deploy({ db });
+    const metadata = { namespace: project.namespace, name: "exposed", labels: { [composeLabels.project]: "shop" } };
+    await cluster.client.create(resourceReferences.services, { metadata, spec: { ports: [{ port: 80 }] } });
+    await project.down({ isDeleted: () => true });
+    expect(await project.objects()).toContain("Service/exposed");
+  });
+
   test("never deletes a newer object with the same name", async () => {
     const project = await deploy({ app: {} });
     const metadata = { namespace: project.namespace, name: "site" };

@@ -6,8 +6,7 @@ import {
   isClaim,
   isProtectedRoute,
   isWorkload,
-  listApplicationObjects,
-  readSettings,
+  readApplicationState,
   rememberRemovedRoutes,
   deletePullPods,
   findUnusedConfigs,
@@ -47,7 +46,7 @@ const isNeededBy = (workload: Workload, other: Workload): boolean => dependsOn(o
 export async function down(handle: ProjectHandle, options: DownOptions): Promise<readonly string[]> {
   const { services, isDeleted, deletesAnonymous = false, timeoutSeconds } = options;
   const context = releaseContextOf(handle);
-  const [objects, before] = await Promise.all([listApplicationObjects(context), takeProjectSnapshot(handle)]);
+  const [state, before] = await Promise.all([readApplicationState(context), takeProjectSnapshot(handle)]);
   const operation = { handle, observer: new ProjectObserver(handle), before, timeoutSeconds };
   const isChosen = (service: string | undefined) => service === undefined || (services?.includes(service) ?? true);
   const remaining = {
@@ -67,9 +66,8 @@ export async function down(handle: ProjectHandle, options: DownOptions): Promise
     composeServiceOf(object) === undefined
       ? remainingServices.size > 0
       : remainingServices.has(composeServiceOf(object));
-  const rest = objects.filter((object) => !isWorkload(object) && !isClaim(object) && !isNeeded(object));
-  if (rest.some(isProtectedRoute))
-    await rememberRemovedRoutes(context, { settings: await readSettings(context) }, { applied: [], stale: rest });
+  const rest = state.present.filter((object) => !isWorkload(object) && !isClaim(object) && !isNeeded(object));
+  if (rest.some(isProtectedRoute)) await rememberRemovedRoutes(context, state, { applied: [], stale: rest });
   await Promise.all(rest.filter((each) => !isConfig(each)).map((each) => deleteObject(handle, each)));
   if (options.deletesHistory && remainingServices.size === 0) await deleteHistory(context);
   await deletePullPods(context);
@@ -85,7 +83,7 @@ export async function down(handle: ProjectHandle, options: DownOptions): Promise
     const service = annotations?.[composeAnnotations.anonymousVolumeOf];
     return released.includes(name) || (service !== undefined && isChosen(service));
   };
-  const unused = objects.filter((each) => isClaim(each) && !isInUse(each, remaining));
+  const unused = state.present.filter((each) => isClaim(each) && !isInUse(each, remaining));
   const { deleted = [], kept = [] } = Object.groupBy(unused, (claim) =>
     isDeleted(claim.metadata.name!) || (deletesAnonymous && isAnonymous(claim)) ? "deleted" : "kept",
   );
