@@ -71,21 +71,20 @@ export class ProblemScanner {
     // Only the rules are timed. Reads also wait for other servers, above all during an outage.
     const startMs = clock.monotonicMs();
     const timeMs = clock.now();
-    const { problems, tookMs } = await this.#runInSlices(catalog.findInSteps(state, { nowMs: timeMs }));
+    const { problems, tookMs } = await findInSlices(clock, catalog.findInSteps(state, { nowMs: timeMs }));
     // However slow a scan is, it leaves the API server half of the time.
     this.#notBeforeMs = startMs + Math.max(2 * tookMs, Math.min(backoff.maxMs, tookMs * backoff.factor));
     return { timeMs, state, problems, unread };
   }
+}
 
-  /** `tookMs` excludes the pauses. */
-  async #runInSlices(steps: Generator<void, readonly Problem[]>) {
-    const { clock } = this.#options.world;
-    for (let tookMs = 0; ; await sleep(clock, sliceMs)) {
-      const startMs = clock.monotonicMs();
-      let step = steps.next();
-      while (!step.done && clock.monotonicMs() - startMs < sliceMs) step = steps.next();
-      tookMs += clock.monotonicMs() - startMs;
-      if (step.done) return { problems: step.value, tookMs };
-    }
+/** Runs the rules of a scan, and lets other work run in between. `tookMs` excludes the pauses. */
+export async function findInSlices(clock: World["clock"], steps: Generator<void, readonly Problem[]>) {
+  for (let tookMs = 0; ; await sleep(clock, sliceMs)) {
+    const startMs = clock.monotonicMs();
+    let step = steps.next();
+    while (!step.done && clock.monotonicMs() - startMs < sliceMs) step = steps.next();
+    tookMs += clock.monotonicMs() - startMs;
+    if (step.done) return { problems: step.value, tookMs };
   }
 }

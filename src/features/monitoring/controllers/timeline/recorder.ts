@@ -29,7 +29,7 @@ import { listLockedApplications } from "#features/releases/api/lock.ts";
 import { fairShare, Retention, type World } from "#lib/base/index.ts";
 import { entryEndMs, type NodeRecord, type TimelineRecord } from "../../api/timeline-record.ts";
 import type { TimelineEntry } from "../../api/timeline.ts";
-import type { ProblemScan, ProblemScanner } from "../problem-scanner.ts";
+import { findInSlices, type ProblemScan, type ProblemScanner } from "../problem-scanner.ts";
 import { findDowntimeStartMs, findLastSeenMs, type LastWrite } from "./downtime.ts";
 import { crashesOf, releaseOf, rolloutOf, workloadNamesOf } from "./entries.ts";
 import { Journal, retentionMs, timelineObject } from "./journal.ts";
@@ -122,7 +122,7 @@ export class TimelineRecorder {
       const cutoffMs = this.#retention.cutoffMs(scan.timeMs, this.#journal.oldestEndMs);
       this.#journal.prune(cutoffMs);
       this.#recordNodes(scan, await this.#findLastSeenTimes(scan), cutoffMs);
-      this.#recordProblems(scan);
+      this.#recordProblems(scan, await this.#findViewable(scan));
       this.#scannedMs = scan.timeMs;
       await this.#endAbandonedReleases();
     }
@@ -285,7 +285,15 @@ export class TimelineRecorder {
     this.#nodes = new Map([...present, ...removed.slice(0, removedNodesMax)]);
   }
 
-  #recordProblems({ state, problems, unread, timeMs: nowMs }: ProblemScan): void {
+  /** Returns the IDs of the problems that a namespace's viewer could find. Only a new entry needs them. */
+  async #findViewable({ state, problems, timeMs: nowMs }: ProblemScan): Promise<readonly string[]> {
+    const { catalog, world } = this.#options;
+    if (problems.every((each) => each.object.namespace === undefined || this.#journal.isOngoing(each))) return [];
+    const found = await findInSlices(world.clock, catalog.findInSteps(viewerStateOf(catalog, state), { nowMs }));
+    return found.problems.map(({ id }) => id);
+  }
+
+  #recordProblems({ state, problems, unread, timeMs: nowMs }: ProblemScan, viewableIds: readonly string[]): void {
     const { catalog } = this.#options;
     const jobs = this.#failedJobs.splice(0);
     const claims = this.#rewoundClaims.splice(0);
@@ -298,20 +306,14 @@ export class TimelineRecorder {
     // A namespace may have been replaced since the scan.
     const isCurrent = ({ object: { namespace = "" } }: Problem) =>
       (parseTime(this.#namespaces.get(namespace)?.metadata.creationTimestamp) ?? 0) <= nowMs;
-    let viewable: ReadonlySet<string> | undefined;
+    const viewable = new Set([...viewableIds, ...brief.map(({ id }) => id)]);
     this.#journal.observe([...problems, ...brief].filter(isCurrent), {
       nowMs,
       earliestMs: this.#scannedMs - detectionMsMax,
       isUnknown: ({ code, object }) =>
         unread.length > 0 ||
         (object.kind === "Node" && downNodes.has(object.name) && !nodeDownCodes.some((each) => each === code)),
-      isRestricted({ id, object }) {
-        if (object.namespace === undefined) return true;
-        viewable ??= new Set(
-          [...catalog.find(viewerStateOf(catalog, state), { nowMs }), ...brief].map((each) => each.id),
-        );
-        return !viewable.has(id);
-      },
+      isRestricted: ({ id, object }) => object.namespace === undefined || !viewable.has(id),
     });
   }
 }
