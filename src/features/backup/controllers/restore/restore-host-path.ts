@@ -77,8 +77,26 @@ export class HostPathRestore {
         `${this.#path} was backed up from the worker ${name}, which is gone. To restore it on another node, run ${this.#commandFor("NODE")}`,
       );
     }
+    const rival = await this.#findRival(engine.nodeName);
+    if (rival !== undefined) {
+      throw new PermanentError(
+        `the node ${name} is gone, and ${this.#path} on ${engine.nodeName} could also get the files of ${rival.name}. To restore this copy, run ${this.#commandFor("NODE")}`,
+      );
+    }
     // Restore all paths of a lost node to the same node, because a pod may mount several of them.
     return { phase: "Restoring", node: engine.nodeName };
+  }
+
+  /** Returns another node's copy of an overlapping path that belongs on `destination` too. Either could be stale. */
+  async #findRival(destination: string): Promise<BackedUpVolume | undefined> {
+    const present = new Set((await this.#context.client.list(nodes, {})).items.map(({ metadata }) => metadata.name));
+    return this.#backup.status!.volumes!.find(
+      ({ node, hostPath }) =>
+        node !== this.#saved.node &&
+        hostPath !== undefined &&
+        pathsOverlap(hostPath.path, this.#path) &&
+        (node === destination || (hostPath.movable && !present.has(node))),
+    );
   }
 
   async carryOut(): Promise<RestoreStatus> {
