@@ -373,6 +373,17 @@ describe("a volume restore", () => {
     expect(await dataLocation()).toBe(`m2/data.${unique}`);
   });
 
+  test.each([true, false])("of missing files never refills a replicated directory (exists: %p)", async (exists) => {
+    const annotations = { [localVolumeAnnotations.directory]: "replicated.data" };
+    await api.patch(volumes, "data", { metadata: { annotations } });
+    const { step, kubelet, unique } = await start({ ...ofData, policy: "Missing" });
+    kubelet.answer = (job) => ({ result: "repository" in job || exists });
+    expect((await step(2)).phase).toBe("Succeeded");
+    expect(await dataLocation()).toBe(exists ? "m1/replicated.data" : `m1/replicated.data.${unique}`);
+    const newerFiles = (await api.get(volumes, "data")).metadata.annotations![localVolumeAnnotations.newerFiles];
+    expect(newerFiles).toBe(exists ? undefined : "m1/replicated.data");
+  });
+
   test("moves the volume off a NotReady node, and force-deletes the pods there", async () => {
     await setReady("m1", false);
     const { step, choices, unique } = await start(ofData);
@@ -635,6 +646,19 @@ describe("a host path restore", () => {
       'leader:/srv exists and was not overwritten. To replace it, run "agent volume restore m1:/srv --backup b --node leader"',
     ]);
     expect(await api.names(pods)).toEqual([]);
+  });
+
+  test.each(["leader", "lost"])("does not move a path to where the same path of %s belongs", async (node) => {
+    const saved = (from: string) => ({
+      ...savedVolume(`${from}:/srv`),
+      claim: "",
+      node: from,
+      hostPath: { path: "/srv", movable: true },
+    });
+    await setSaved(saved("m1"), saved(node));
+    await api.remove(nodes, "m1");
+    const { phase, error } = await (await start({ hostPath, policy: "Missing" })).step();
+    expect([phase, error]).toEqual(["Failed", expect.stringContaining(`${node}:/srv`)]);
   });
 
   test("on another node moves the workloads, then the BackupRules, and replaces the pods that are stuck", async () => {

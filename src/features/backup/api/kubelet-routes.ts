@@ -24,6 +24,7 @@ const post = <Input extends object, Output>(path: string, input: Schema<Input>, 
 export const backupJobRoutes = {
   save: post("/backups/save", opaqueObject<VolumeBackupJob>(), volumeBackupResultSchema),
   restore: post("/backups/restore", opaqueObject<VolumeRestoreJob>(), volumeRestoreOutcomeSchema),
+  hasVolume: post("/backups/has-volume", v.object({ directory: v.string() }), v.boolean()),
   inspect: post("/backups/inspect", opaqueObject<PathQuery>(), v.array(opaqueObject<PathInspection>())),
   restoreHostPath: post("/backups/restore-host-path", opaqueObject<HostPathRestoreJob>(), hostPathRestoreOutcomeSchema),
   keepDamaged: post("/backups/keep-damaged", opaqueObject<KeepDamagedFilesJob>(), v.unknown()),

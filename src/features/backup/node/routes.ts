@@ -36,6 +36,7 @@ export function serveBackups(
 
   serveJob(backupJobRoutes.save, (job, control) => volumes.save(job, control));
   serveJob(backupJobRoutes.restore, (job, control) => volumes.restore(job, control).then((lost) => lost ?? true));
+  serveJob(backupJobRoutes.hasVolume, ({ directory }) => volumes.has(directory));
   serveJob(backupJobRoutes.inspect, (query, { signal }) => hostPaths.inspect(query, signal));
   serveJob(backupJobRoutes.restoreHostPath, (job, { signal }) => hostPaths.restore(job, signal));
   serveJob(backupJobRoutes.keepDamaged, async (job) => {

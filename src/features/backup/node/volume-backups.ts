@@ -21,7 +21,7 @@ export interface VolumeBackupsOptions extends HookDependencies {
   readonly events: KubeletEvents;
   readonly restic: Restic;
   readonly volumes: Pick<PointInTimeVolumeCopies, "view" | "stage">;
-  readonly localVolumes: Pick<LocalVolumes, "fill">;
+  readonly localVolumes: Pick<LocalVolumes, "fill" | "has">;
   readonly pods: () => readonly Pod[];
   /** Returns the mount path of the pod's volume, or undefined if it is not mounted. */
   readonly mountPathOf: (pod: Pod, volumeName: string) => string | undefined;
@@ -67,6 +67,10 @@ export class VolumeBackups {
 
   save(job: VolumeBackupJob, control: BackupJobControl): Promise<VolumeBackupResult> {
     return this.#saving.run(() => this.#save(job, control));
+  }
+
+  has(directory: string): Promise<boolean> {
+    return this.#options.localVolumes.has(directory);
   }
 
   async restore(job: VolumeRestoreJob, { signal }: BackupJobControl): Promise<LostFiles | undefined> {

@@ -225,6 +225,12 @@ export class LocalVolumes implements VolumePlugin {
     return this.#options.paths.check(this.pathOf("localVolumes", name));
   }
 
+  /** Reports whether the volume's directory exists. Rejects if its pool cannot be opened. */
+  async has(name: string): Promise<boolean> {
+    await this.#openPoolFor(name);
+    return (await this.#options.host.list(this.pathOf("localVolumes", name))).length > 0;
+  }
+
   mayRead(name: string, nodeName: string): boolean {
     const reader = this.#readers.get(name);
     return reader?.nodeName === nodeName && this.#options.world.clock.monotonicMs() <= reader.untilMs;

@@ -14,6 +14,7 @@ import {
   isLocalVolume,
   isNodeReady,
   isReplicatedClass,
+  isReplicatedVolume,
   isVolumeAt,
   localDirectoryOf,
   localVolumeAnnotations,
@@ -72,8 +73,12 @@ export class VolumeRestore {
     const ownNode = own === "" ? undefined : await undefinedIfNotFound(this.#context.client.get(nodes, { name: own }));
     if (spec.policy === "Missing" && ownNode !== undefined) {
       if (!isNodeReady(ownNode)) return { phase: "Pending", message: `waiting for the node ${own}` };
-      // The kubelet keeps an existing directory, whose files are newer than the backup.
-      return { phase: "Restoring", node: own, directories: destinations.map(({ volume }) => localDirectoryOf(volume)) };
+      const directories = await Array.fromAsync(destinations, async ({ volume }) =>
+        (await this.#keepsDirectory(volume))
+          ? localDirectoryOf(volume)
+          : newVolumeDirectoryName(volume, metadata.uid.slice(0, 8)),
+      );
+      return { phase: "Restoring", node: own, directories };
     }
     const node =
       (spec.node ?? own) === own && isNodeReady(ownNode) ? own : await this.#choose(chooseNode, destinations, own);
@@ -114,16 +119,29 @@ export class VolumeRestore {
     };
   }
 
+  /**
+   * The kubelet keeps an existing directory, whose files are newer than the backup, and fills a missing one. A missing
+   * replicated directory needs a new name, or the backup would overwrite the standby's newer copy.
+   */
+  async #keepsDirectory(volume: Destination["volume"]): Promise<boolean> {
+    if (!isReplicatedVolume(volume)) return true;
+    const nodeName = localVolumeNodeOf(volume);
+    using context = withDeadline(this.#context, backupTimeoutOf(this.#backup.spec.target, `the node ${nodeName}`));
+    const input = { directory: localDirectoryOf(volume) };
+    return await runKubeletJob(context, { nodeName, route: backupJobRoutes.hasVolume, input });
+  }
+
   /** An automatic restore must plan again if the user has given a volume other files, such as with a partial restore. */
   async #isOvertaken(destinations: readonly Destination[], directories: readonly string[]): Promise<boolean> {
-    const [first] = destinations;
-    if (this.#restore.spec.policy !== "Missing" || !first?.exists) return false;
-    if (destinations.every(({ volume }, index) => localDirectoryOf(volume) === directories[index])) return false;
-    // While their node is gone, the volumes are expected to have their old directories.
-    return (
-      (await undefinedIfNotFound(this.#context.client.get(nodes, { name: localVolumeNodeOf(first.volume) }))) !==
-      undefined
-    );
+    if (this.#restore.spec.policy !== "Missing" || !destinations[0]?.exists) return false;
+    for (const [index, { volume }] of destinations.entries()) {
+      if (localDirectoryOf(volume) === directories[index]) continue;
+      const name = localVolumeNodeOf(volume);
+      // While their node is gone, the volumes are expected to have their old directories.
+      if (!(await undefinedIfNotFound(this.#context.client.get(nodes, { name })))) continue;
+      if (name !== this.#restore.status!.node || (await this.#keepsDirectory(volume))) return true;
+    }
+    return false;
   }
 
   /** If damage has stopped this restore, it has switched no volume, and no pod has used the directories that it created. */
