@@ -394,7 +394,7 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   StandbyBehind: replicated({ phase: "Behind", standby: "m2", copyTime: "2026-01-01T20:36:00Z" }),
   FailoverManual: replicated({ phase: "Current", standby: "m2", message: "the cluster has fewer than three nodes" }),
   StandbyCopyNotSetAside: {
-    ...replicated({ phase: "Unprotected", standby: "m2", message: "the node does not respond" }),
+    ...replicated({ phase: "Unprotected", uncheckedStandbys: ["m2"], message: "the node does not respond" }),
     persistentVolumes: [
       {
         metadata: { name: "pv", annotations: { "local.kubun.dev/newer-directories": "n1/replicated.pvc-1" } },

@@ -169,36 +169,77 @@ test("a replaced standby takes over again if the primary responds, but has lost 
   });
 });
 
-test("a restore of a lost volume sets the standby's copy aside, even if the standby returns later", async () => {
-  const { directory: current, newerFiles } = localVolumeAnnotations;
-  for (const each of ["m1", "m2"]) await api.patch(nodes, each, readiness(false));
-  await api.patch(volumes, "data", {
-    metadata: { annotations: { [current]: "replicated.data.restored", [newerFiles]: `m1/${directory}` } },
-    spec: { nodeAffinity: volumeNodeAffinityFor("m3") },
-  });
-  const lines: string[] = [];
-  const controller = await start({ phase: "Waiting", standby: "m2" }, (line) => void lines.push(line));
-  await controller.reconcile(name);
-  expect((await statusOf()).message).toContain("cannot keep the copy");
+describe("the standby's copy of a volume that was restored while its files were lost", () => {
+  const restored = "replicated.data.restored";
+  const promoteLine = "POST nodes/m2/proxy/replication/promote";
+  const newerFilesOf = async () =>
+    (await api.get(volumes, "data")).metadata.annotations![localVolumeAnnotations.newerFiles];
+  const restore = (nodeName: string, to: string) =>
+    api.patch(volumes, "data", {
+      metadata: {
+        annotations: { [localVolumeAnnotations.directory]: to, [localVolumeAnnotations.newerFiles]: `m1/${directory}` },
+      },
+      spec: { nodeAffinity: volumeNodeAffinityFor(nodeName) },
+    });
 
-  await api.patch(nodes, "m2", readiness(true));
-  await controller.reconcile(name);
-  expect(lines).toContain("POST nodes/m2/proxy/replication/promote");
-  expect((await api.get(volumes, "data")).metadata.annotations![newerFiles]).toBe(
-    `m1/${directory},m2/replicated.data.01234567`,
-  );
-  expect(await api.names(volumeReplications)).toEqual([]);
-});
-
-test("files from an earlier failover do not keep a dead standby from being replaced", async () => {
-  await api.patch(volumes, "data", { metadata: { annotations: { [localVolumeAnnotations.newerFiles]: "m1/old" } } });
-  await api.patch(nodes, "m2", readiness(false));
-  const controller = await start({ phase: "Seeding", standby: "m3", formerStandby: "m2" }, (line) =>
-    line.endsWith("capture") ? Response.json(current.copy!.snapshots) : undefined,
-  );
-  await until(async () => {
+  test.each([restored, "data.unreplicated"])("is set aside when the standby returns, for %s", async (to) => {
+    for (const each of ["m1", "m2"]) await api.patch(nodes, each, readiness(false));
+    await restore("m3", to);
+    const lines: string[] = [];
+    const controller = await start({ phase: "Waiting", standby: "m2" }, (line) => void lines.push(line));
     await controller.reconcile(name);
-    return (await statusOf()).phase === "Current";
+    expect((await statusOf()).message).toContain("cannot keep the copy");
+
+    await api.patch(nodes, "m2", readiness(true));
+    await controller.reconcile(name);
+    expect(lines).toContain(promoteLine);
+    expect(await newerFilesOf()).toBe(`m1/${directory},m2/replicated.data.01234567`);
+    expect(await api.names(volumeReplications)).toEqual([]);
+  });
+
+  test("is neither overwritten nor forgotten while the standby is not ready, even if it is replaced", async () => {
+    await api.patch(nodes, "m2", readiness(false));
+    await restore("m1", restored);
+    const snapshots = [{ directory: restored, generation }];
+    const lines: string[] = [];
+    const controller = await start({ phase: "Behind", standby: "m2" }, (line) => {
+      lines.push(line);
+      if (line.endsWith("capture")) return Response.json(snapshots);
+      return (
+        line.startsWith("GET nodes/m3/proxy") && Response.json({ ...current, copy: { ...current.copy, snapshots } })
+      );
+    });
+    await until(async () => {
+      await controller.reconcile(name);
+      if ((await statusOf()).standby === "m2") await controller.world.advance(30_000);
+      return (await statusOf()).phase === "Current";
+    });
+    expect(await statusOf()).toMatchObject({ standby: "m3", uncheckedStandbys: ["m2"] });
+    expect(lines.filter((line) => line.startsWith("POST nodes/m2"))).toEqual([]);
+
+    await api.patch(nodes, "m2", readiness(true));
+    await controller.reconcile(name);
+    expect(await newerFilesOf()).toEndWith("m2/replicated.data.01234567");
+    expect((await statusOf()).uncheckedStandbys).toBeUndefined();
+  });
+
+  test("is looked for only once, so that a standby that fails much later causes no alarm", async () => {
+    await restore("m1", restored);
+    const controller = await start(undefined);
+    await controller.reconcile(name);
+    await api.patch(nodes, "m2", readiness(false));
+    await until(async () => {
+      await controller.reconcile(name);
+      return (await statusOf()).message === "the standby m2 is not ready";
+    });
+    expect((await statusOf()).uncheckedStandbys).toBeUndefined();
+  });
+
+  test("is an ordinary copy again once the volume has its former files back", async () => {
+    await restore("m1", directory);
+    const controller = await start({ phase: "Current", standby: "m2" });
+    await controller.reconcile(name);
+    expect(controller.writes).not.toContain(promoteLine);
   });
 });
 
@@ -273,6 +314,22 @@ describe("a manual failover", () => {
     const stopped = { ...current, copy: { ...current.copy, snapshots } };
     await promote((line) => line.endsWith("/stop-transfer") && Response.json(stopped));
     expect((await statusOf()).promotion!.volumes).toMatchObject([{ generation: "f".repeat(16) }]);
+  });
+
+  test("remembers the standby if it has copies that cannot fail over yet", async () => {
+    for (const each of ["log", "new"]) {
+      const annotations = {
+        [localVolumeAnnotations.used]: "once",
+        [localVolumeAnnotations.directory]: `replicated.${each}`,
+      };
+      await api.add(volumes, volumeOf(each, { metadata: { annotations } }));
+    }
+    await api.add(pods, podOf("logger", ["log", "new"]));
+    const snapshots = [directory, "replicated.log"].map((each) => ({ directory: each, generation }));
+    const state = { ...current, copy: { ...current.copy, snapshots } };
+    await (await promote((line) => line.endsWith("/stop-transfer") && Response.json(state))).reconcile(name);
+    expect(localVolumeLocation(await api.get(volumes, "data"))).toStartWith("m2/");
+    expect(await statusOf()).toMatchObject({ phase: "Waiting", standby: "m2" });
   });
 
   test.each(["stop-transfer", "promote"])("that fails at %s still says why after the next cycle", async (action) => {

@@ -40,6 +40,10 @@ export interface VolumeReplicationStatus {
   readonly standby?: string | undefined;
   /** A replaced standby, which keeps its copy until the new standby has one. */
   readonly formerStandby?: string | undefined;
+  /** Nodes that may have the newest files of a volume that was restored. Their copies stay until they are set aside. */
+  readonly uncheckedStandbys?: readonly string[] | undefined;
+  /** The primary's lost directories, for which all standbys have been checked. */
+  readonly checkedDirectories?: readonly string[] | undefined;
   /** `Automatic` once the primary has confirmed its fence. */
   readonly failover?: "Automatic" | "Manual" | undefined;
   /** The copy has all writes before this time (RFC 3339). Set only in `Behind`, `Waiting` and `FailingOver`. */
@@ -86,7 +90,9 @@ export function replicationNameOfVolume(volume: PersistentVolume): string | unde
 
 /** Returns the nodes that hold a copy, or are getting one. */
 export const standbysOf = ({ status }: VolumeReplication): readonly string[] =>
-  [status?.standby, status?.formerStandby].filter((each) => each !== undefined);
+  [...new Set([status?.standby, status?.formerStandby, ...(status?.uncheckedStandbys ?? [])])].filter(
+    (each) => each !== undefined,
+  );
 
 export const hasStandbyCopy = ({ status }: Draft<VolumeReplication>): boolean =>
   status?.phase === "Current" || status?.copyTime !== undefined;
@@ -119,6 +125,8 @@ export const { reference: volumeReplications, definition: volumeReplicationDefin
       lastTransitionTime: stringProperty,
       standby: stringProperty,
       formerStandby: stringProperty,
+      uncheckedStandbys: arrayProperty(stringProperty),
+      checkedDirectories: arrayProperty(stringProperty),
       failover: { type: "string", enum: ["Automatic", "Manual"] },
       copyTime: stringProperty,
       promotion: objectProperty({

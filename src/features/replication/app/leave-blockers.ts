@@ -14,7 +14,10 @@ export const leaveBlockersOf = (
 ): readonly LeaveBlocker[] =>
   replications
     .filter((each) => standbysOf(each).includes(nodeName))
-    .filter(({ status }) => status!.copyTime !== undefined || status!.formerStandby === nodeName)
+    .filter(
+      ({ status }) =>
+        status!.copyTime !== undefined || status!.standby !== nodeName || status!.uncheckedStandbys?.includes(nodeName),
+    )
     .map(({ metadata, spec }) => ({
       type: "backup",
       what: `This node may have the last copy of the replicated volumes of ${spec.namespace} on ${spec.nodeName}.`,

@@ -24,15 +24,13 @@ import {
 import {
   parseReplicationName,
   replicationNameOf,
-  standbysOf,
   type VolumeReplication,
   volumeReplications,
   type VolumeReplicationStatus,
 } from "../api/index.ts";
-import { describeFailure } from "./cycles.ts";
 import { movingMarkOf, type ReplicationGroup, replicationGroupOf, sourceOf } from "./group.ts";
-import { volumesWithLostFiles } from "../api/lost-files.ts";
-import { setNewerCopiesAside } from "./newer-copies.ts";
+import { lostDirectoriesOf } from "../api/lost-files.ts";
+import { keepNewerCopies } from "./newer-copies.ts";
 import { constraintsAnnotationOf } from "./placement.ts";
 import { isResponding, replicationPolicyOf } from "./plan.ts";
 import { Promoter } from "./promotion.ts";
@@ -74,7 +72,9 @@ const volumeReplicationController: ControllerDescriptor = {
     const leases = informers.informer(resourceReferences.leases);
     const heartbeats = new HeartbeatTracker({ client, clock, leases, live: options.liveNodes });
     const namespacesOf = (volume: PersistentVolume) =>
-      isReplicatedVolume(volume) ? [volume.spec.claimRef?.namespace ?? []].flat() : [];
+      isReplicatedVolume(volume) || lostDirectoriesOf(volume).length > 0
+        ? [volume.spec.claimRef?.namespace ?? []].flat()
+        : [];
     volumes.addIndex(byReplicatedNamespace, namespacesOf);
 
     const replicators = new Map<string, Replicator>();
@@ -144,21 +144,6 @@ const volumeReplicationController: ControllerDescriptor = {
         await client.patch(volumeReplications, { name: metadata.name }, { spec: { promote: null } }, { type: "merge" });
     }
 
-    /** Returns why one of these standbys may still have a copy that must be set aside. */
-    async function keepNewerCopies(replication: VolumeReplication, standbys: readonly string[]) {
-      const all = volumes.byIndex(byReplicatedNamespace, replication.spec.namespace);
-      const restored = volumesWithLostFiles(replication, all);
-      for (const standby of restored.length === 0 ? [] : standbys) {
-        try {
-          if (!isResponding(nodes.get(standby))) throw new Error("the node does not respond");
-          await setNewerCopiesAside(context, replication, { standby, volumes: restored });
-        } catch (error) {
-          return `cannot keep the copy of a restored volume on ${standby}: ${describeFailure(error)}`;
-        }
-      }
-      return undefined;
-    }
-
     function forget(name: string): void {
       replicators.get(name)?.stop();
       replicators.delete(name);
@@ -200,13 +185,13 @@ const volumeReplicationController: ControllerDescriptor = {
         }
         await recordConstraints(group);
         const primary = nodes.get(spec.nodeName);
-        // The next cycle would delete such a copy, and so would the deletion of the VolumeReplication. The other
-        // volumes must not wait for a standby that is down, or miss their failover.
+        // A cycle would delete such a copy, and so would the deletion of the VolumeReplication.
+        const all = volumes.byIndex(byReplicatedNamespace, spec.namespace);
+        const { unchecked, progress } = await keepNewerCopies(context, replication, all);
         const isEmpty = group.members.length === 0;
-        const isAwaited = (standby: string) => (isEmpty ? nodes.get(standby) : isResponding(nodes.get(standby)));
-        const message = replication && (await keepNewerCopies(replication, standbysOf(replication).filter(isAwaited)));
-        if (replication && message !== undefined && (isEmpty || isResponding(primary))) {
-          await record(replication, { ...replication.status, phase: "Unprotected", message });
+        if (replication && unchecked.size > 0 && isEmpty) {
+          const [message] = unchecked.values();
+          await record(replication, { ...replication.status, phase: "Unprotected", message, ...progress });
           return { requeueAfterMs: keepRetryMs };
         }
 
@@ -224,8 +209,8 @@ const volumeReplicationController: ControllerDescriptor = {
         if (primary) heartbeats.silenceOf(primary);
         const replicator = replicators.getOrInsertComputed(name, () => new Replicator(context, name));
         const policy = replicationPolicyOf(group.members.flatMap(({ volume }) => classesOf(volume)));
-        const { status, requeueAfterMs } = await replicator.step({ replication, group, policy });
-        if (status) await record(replication, status);
+        const { status, requeueAfterMs } = await replicator.step({ replication, group, policy, unchecked });
+        if (status) await record(replication, { ...status, ...progress });
         return { requeueAfterMs };
       },
     };

@@ -6,24 +6,59 @@ import { resourceReferences } from "#api/client/index.ts";
 import { formerDirectoriesOf, formerDirectoryAnnotationsOf, newVolumeDirectoryName, storageBytes } from "#api/index.ts";
 import { callKubelet } from "#api/kubelet/index.ts";
 import type { PersistentVolume } from "#api/types/core.v1.ts";
-import type { ControllerContext } from "#control/controllers/public.ts";
-import { standbyRoutes, type VolumeReplication } from "../api/index.ts";
+import { standbyRoutes, standbysOf, type VolumeReplication } from "../api/index.ts";
+import { lostDirectoriesOn, type LostDirectory } from "../api/lost-files.ts";
+import { describeFailure } from "./cycles.ts";
+import { isResponding } from "./plan.ts";
+import type { ReplicatorContext } from "./replicator.ts";
+
+type Context = Pick<ReplicatorContext, "world" | "client" | "nodes">;
+
+/**
+ * Checks each standby once for each lost directory. Never rejects.
+ *
+ * @param volumes the namespace's volumes
+ * @returns the standbys that may still have such a copy, each with the reason, and the fields for the status
+ */
+export async function keepNewerCopies(
+  context: Context,
+  replication: VolumeReplication | undefined,
+  volumes: readonly PersistentVolume[],
+) {
+  const all = replication ? lostDirectoriesOn(replication, volumes) : [];
+  const lost = all.filter(({ directory }) => !replication!.status?.checkedDirectories?.includes(directory));
+  const unchecked = new Map<string, string>();
+  for (const standby of lost.length === 0 ? [] : standbysOf(replication!).filter((each) => context.nodes.get(each))) {
+    try {
+      if (!isResponding(context.nodes.get(standby))) throw new Error("the node does not respond");
+      await setNewerCopiesAside(context, replication!, { standby, lost });
+    } catch (error) {
+      unchecked.set(standby, `cannot keep the copy of a restored volume on ${standby}: ${describeFailure(error)}`);
+    }
+  }
+
+  const checked = all.filter((each) => unchecked.size === 0 || !lost.includes(each));
+  const progress = {
+    uncheckedStandbys: unchecked.size > 0 ? [...unchecked.keys()] : undefined,
+    checkedDirectories: checked.length > 0 ? checked.map(({ directory }) => directory) : undefined,
+  };
+  return { unchecked, progress };
+}
 
 /** Turns the copies of those files into directories, which their volumes then list as newer files. Idempotent. */
-export async function setNewerCopiesAside(
-  context: Pick<ControllerContext, "world" | "client">,
-  { metadata: { name }, spec }: VolumeReplication,
-  { standby, volumes }: { readonly standby: string; readonly volumes: readonly PersistentVolume[] },
+async function setNewerCopiesAside(
+  context: Context,
+  { metadata: { name } }: VolumeReplication,
+  { standby, lost }: { readonly standby: string; readonly lost: readonly LostDirectory[] },
 ): Promise<void> {
   const { copy } = await callKubelet(context, standby, standbyRoutes.state, { name });
-  for (const volume of volumes) {
-    const listed = formerDirectoriesOf(volume, "newerFiles");
-    const snapshot = copy?.snapshots.find(({ directory }) => listed.includes(`${spec.nodeName}/${directory}`));
+  for (const { volume, directory } of lost) {
+    const snapshot = copy?.snapshots.find((each) => each.directory === directory);
     if (snapshot === undefined) continue;
     const { directory: sourceDirectory, generation } = snapshot;
     const targetDirectory = newVolumeDirectoryName(volume, generation.slice(0, 8), true);
     const id = `${standby}/${targetDirectory}`;
-    if (listed.includes(id)) continue;
+    if (formerDirectoriesOf(volume, "newerFiles").includes(id)) continue;
 
     const promoted = {
       sourceDirectory,

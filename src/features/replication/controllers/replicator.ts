@@ -33,6 +33,8 @@ export interface ReplicationView {
   readonly replication: VolumeReplication;
   readonly group: ReplicationGroup;
   readonly policy: ReplicationPolicy;
+  /** The standbys whose copy must not be overwritten yet, each with the reason. */
+  readonly unchecked: ReadonlyMap<string, string>;
 }
 
 export interface ReplicationStep {
@@ -100,12 +102,13 @@ export class Replicator {
     this.#boots = boots;
     // Volumes join the group, and pods and nodes change, so this is checked before each cycle.
     const refusal = standbyNode ? refusalOf(view)(standbyNode) : `the standby ${standby} was deleted`;
-    if (refusal !== undefined) {
+    const pause = refusal ?? view.unchecked.get(standby);
+    if (pause !== undefined) {
       cycles.cancel();
       await this.#probe(cycles);
     }
-    const requeueAfterMs = refusal ? policy.intervalMs : cycles.runIfDue(primary, group, policy.intervalMs, enqueue);
-    if (!cycles.isKnown && refusal === undefined) return { requeueAfterMs };
+    const requeueAfterMs = pause ? policy.intervalMs : cycles.runIfDue(primary, group, policy.intervalMs, enqueue);
+    if (!cycles.isKnown && pause === undefined) return { requeueAfterMs };
 
     // The new standby cannot get its first copy from a primary that has lost the files.
     const former = this.#context.nodes.get(view.replication.status?.formerStandby ?? "");
@@ -113,9 +116,10 @@ export class Replicator {
       return { status: { phase: "Unprotected", standby: former.metadata.name, failover: "Manual" }, requeueAfterMs: 0 };
 
     const isStandbyReady = isNodeReady(standbyNode);
-    const failure = refusal ?? (isStandbyReady ? cycles.failure?.message : `the standby ${standby} is not ready`);
+    const failure =
+      refusal ?? (isStandbyReady ? (pause ?? cycles.failure?.message) : `the standby ${standby} is not ready`);
     const misfit = refusal ?? (isStandbyReady ? await this.#misfitOn(standby, view, fitMs) : undefined);
-    const isUnusable = !isStandbyReady || cycles.failure?.isOfStandby || misfit !== undefined;
+    const isUnusable = !isStandbyReady || pause !== undefined || cycles.failure?.isOfStandby || misfit !== undefined;
     const replacement = await this.#replace(view, { isUnusable, isRefused: refusal !== undefined });
     const copy = completeCopyOf(cycles.copy, group.members);
     const isCurrent = copy?.ageMs !== undefined && copy.ageMs <= policy.maxLagMs && replacement === undefined;
@@ -254,7 +258,9 @@ export class Replicator {
 
     if (replication.spec.promote) {
       const members = promotableMembersOf(group, cycles.copy);
-      return members.length > 0 ? this.#begin(members, true) : waiting("the standby has no copy of the volumes");
+      return members.length > 0
+        ? this.#begin(group, { members, manual: true })
+        : waiting("the standby has no copy of the volumes");
     }
     const decision = decideFailover({
       primary,
@@ -270,7 +276,7 @@ export class Replicator {
     if (this.#nowMs() - this.#promotedMs < retryMs) return { requeueAfterMs: waitingPollMs };
     // The primary may return with all writes, which is better than a copy on which the pods cannot start.
     const misfit = await this.#misfitOn(cycles.standby, view, retryMs);
-    return misfit === undefined ? this.#begin(group.members, false) : waiting(misfit);
+    return misfit === undefined ? this.#begin(group, { members: group.members, manual: false }) : waiting(misfit);
   }
 
   /** Returns why the standby's state is unknown. */
@@ -283,7 +289,10 @@ export class Replicator {
     );
   }
 
-  #begin(members: readonly Member[], manual: boolean): ReplicationStep {
+  #begin(
+    group: ReplicationGroup,
+    { members, manual }: { members: readonly Member[]; manual: boolean },
+  ): ReplicationStep {
     const { standby, copy } = this.#cycles!;
     const { clock, random } = this.#context.world;
     const unique = random.uuid().slice(0, 8);
@@ -297,7 +306,14 @@ export class Replicator {
     this.#promotedMs = this.#nowMs();
     // A standby must not claim writes from the future.
     const copyTime = [copy!.copyTime, formatTime(clock.now())].toSorted()[0];
-    return { status: { phase: "FailingOver", standby, copyTime, promotion: { volumes, manual } }, requeueAfterMs: 0 };
+    const hasOtherCopies = group.members.some(
+      (each) => !members.includes(each) && generationOf(copy!.snapshots, each.directory),
+    );
+    const formerStandby = hasOtherCopies ? standby : undefined;
+    return {
+      status: { phase: "FailingOver", standby, formerStandby, copyTime, promotion: { volumes, manual } },
+      requeueAfterMs: 0,
+    };
   }
 
   #nowMs(): number {

@@ -9,6 +9,7 @@ import {
   parseReplicationName,
   primaryRoutes,
   standbyRoutes,
+  standbysOf,
   type VolumeReplication,
   volumeReplications,
 } from "../api/index.ts";
@@ -54,7 +55,7 @@ export function replicationExtension(host: ReplicationHost): KubeletExtension {
     // A replaced standby keeps its copy until the new standby has one.
     await removeFrom(
       standby!,
-      (of) => of === undefined || (of.status?.phase === "Current" && of.status.standby !== nodeName),
+      (of) => of === undefined || (of.status?.phase === "Current" && !standbysOf(of).includes(nodeName)),
     );
     active.clear();
     problems = failures.slice(0, 1).map((detail) => ({ code: "VolumeCopyNotDeleted", detail }));

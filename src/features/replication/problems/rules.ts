@@ -1,7 +1,7 @@
 /** Reports replicated volumes that would not survive the loss of their node. */
 import type { RuleContext } from "#api/problems/index.ts";
 import { isLocalVolumeUsed, localVolumeAnnotations, localVolumeNodeOf } from "#api/index.ts";
-import { volumesWithLostFiles } from "../api/lost-files.ts";
+import { lostDirectoriesOn } from "../api/lost-files.ts";
 import { replicationNameOfVolume } from "../api/volume-replication.ts";
 import type { ReplicationFinding } from "./definitions.ts";
 import type { ReplicationState } from "./state.ts";
@@ -33,20 +33,17 @@ export function* replicationProblems(state: ReplicationState, context: RuleConte
   }
 }
 
-/** A VolumeReplication outlives its last volume only while a standby's copy of a restored volume is not set aside. */
 function* copiesNotSetAside(state: ReplicationState, context: RuleContext): Iterable<ReplicationFinding> {
   const { persistentVolumes = [], volumeReplications = [] } = state;
-  const inUse = new Set(persistentVolumes.map(replicationNameOfVolume));
   for (const replication of volumeReplications) {
-    const { name } = replication.metadata;
-    const { phase, message: detail, standby, lastTransitionTime: since } = replication.status ?? {};
-    if (inUse.has(name) || phase !== "Unprotected" || !context.isOverdue(since)) continue;
-    for (const volume of volumesWithLostFiles(replication, persistentVolumes)) {
-      const { namespace, name: claimName = "" } = volume.spec.claimRef ?? {};
-      if (namespace !== replication.spec.namespace) continue;
-      const object = { kind: "PersistentVolumeClaim", namespace, name: claimName };
-      const command = `agent describe volumereplication ${name}`;
-      yield { code: "StandbyCopyNotSetAside", object, node: standby, since, detail, command };
+    const { phase, message, uncheckedStandbys: [node] = [], lastTransitionTime: since } = replication.status ?? {};
+    if (node === undefined || !context.isOverdue(since)) continue;
+    const detail = phase === "Current" ? undefined : message;
+    const command = `agent describe volumereplication ${replication.metadata.name}`;
+    for (const volume of new Set(lostDirectoriesOn(replication, persistentVolumes).map((each) => each.volume))) {
+      const { namespace = "", name = "" } = volume.spec.claimRef!;
+      const object = { kind: "PersistentVolumeClaim", namespace, name };
+      yield { code: "StandbyCopyNotSetAside", object, node, since, detail, command };
     }
   }
 }
