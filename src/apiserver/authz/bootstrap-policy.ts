@@ -213,7 +213,7 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
     rule("create", core, "pods/eviction"),
     paths("post", "/kubun/v1/tokens"),
     // Nodes with backups, snapshots, standby copies or loaded images are not scaled down.
-    rule("list", "kubun.dev", "backups clusterimages volumereplications"),
+    rule("list", "kubun.dev", "backups clusterimages localvolumeinventories volumereplications"),
     rule("list", "snapshot.storage.k8s.io", "volumesnapshotcontents"),
     // Placement simulation needs everything that the scheduler reads.
     rule(

@@ -7,7 +7,13 @@ import {
   listIfServed,
   resourceReferences,
 } from "#api/client/index.ts";
-import { clusterImages, localNodeOfSnapshot, snapshotResources } from "#api/index.ts";
+import {
+  clusterImages,
+  formerDirectoriesOf,
+  localNodeOfSnapshot,
+  localVolumeInventories,
+  snapshotResources,
+} from "#api/index.ts";
 import type { DaemonSet } from "#api/types/apps.v1.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import { watchSchedulerSnapshot, type SchedulerProfile, SchedulingSimulator } from "#control/scheduler/index.ts";
@@ -63,12 +69,24 @@ export class ClusterView {
       nodesWithVolumes: new Set([...this.#volumes.list()].flatMap(namesInAffinity)),
       nodesWithSnapshots: new Set(snapshots.flatMap((content) => localNodeOfSnapshot(content) ?? [])),
       nodesWithBackups: new Set(allBackups.flatMap(repositoryHostsOf)),
-      nodesWithStandbyCopies: new Set(replications.flatMap(standbysOf)),
+      nodesWithStandbyCopies: new Set([
+        ...replications.flatMap(standbysOf),
+        ...(await this.#findNodesWithNewerFiles()),
+      ]),
       loadedImages,
       whatIf: new SchedulingSimulator({ listers: this.#listers, nodes, pods, profiles }),
       newSuffix: () =>
         Array.from(world.random.bytes(6), (byte) => suffixAlphabet[byte % suffixAlphabet.length]).join(""),
     };
+  }
+
+  /** Returns the nodes that still have files with writes that a restored or failed-over volume lacks. */
+  async #findNodesWithNewerFiles(): Promise<readonly string[]> {
+    const ids = new Set([...this.#volumes.list()].flatMap((each) => formerDirectoriesOf(each, "newerFiles")));
+    const inventories = ids.size === 0 ? [] : await listIfServed(this.#options.client, localVolumeInventories);
+    return inventories
+      .filter(({ metadata, spec }) => spec.directories.some(({ name }) => ids.has(`${metadata.name}/${name}`)))
+      .map(({ metadata }) => metadata.name);
   }
 }
 

@@ -70,7 +70,8 @@ function haltsOf({ pools, nodes }: ScalingInput): ReadonlyMap<string, string> {
 function protectionsOf(input: ScalingInput): ReadonlyMap<string, string> {
   const protections = lastCopiesOf(input);
   for (const name of input.nodesWithBackups) protections.set(name, "it has the data of a Backup");
-  for (const name of input.nodesWithStandbyCopies) protections.set(name, "it is the standby of a replicated volume");
+  for (const name of input.nodesWithStandbyCopies)
+    protections.set(name, "it has a standby copy or newer files of a volume");
   for (const name of input.nodesWithSnapshots) protections.set(name, "it has the data of a VolumeSnapshot");
   for (const name of input.nodesWithVolumes) protections.set(name, "it has the data of a PersistentVolume");
   for (const [name, node] of input.nodes) {
