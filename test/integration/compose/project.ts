@@ -51,6 +51,8 @@ export class Project {
   writes: string[] = [];
   historyLimit: number | undefined;
   externalVolume: string | undefined;
+  /** The `x-kubun` settings of the volume `data`. */
+  dataSettings: object | undefined;
   envFile = "";
   intercept: (line: string) => Response | false = () => false;
 
@@ -96,7 +98,11 @@ export class Project {
     const handle = this.begin();
     const file = {
       services: Object.fromEntries(Object.entries(given).map(([name, each]) => [name, { image: "app", ...each }])),
-      volumes: { data: {}, shared: {}, outside: { external: true, name: this.externalVolume } },
+      volumes: {
+        data: { "x-kubun": this.dataSettings },
+        shared: {},
+        outside: { external: true, name: this.externalVolume },
+      },
       "x-kubun": { history_limit: this.historyLimit },
       networks: { back: {} },
       configs: { site: { content: "text" } },

@@ -1,6 +1,7 @@
 /** What `up` and `down` delete, keep and refuse. */
 import { describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
+import { localVolumeAnnotations } from "#api/index.ts";
 import { anonymousClaimName } from "#features/compose/api/convert/anonymous-volumes.ts";
 import { composeLabels, stop } from "#features/compose/api/index.ts";
 import { deleteObject } from "#features/releases/api/index.ts";
@@ -134,6 +135,33 @@ describe("up", () => {
     // Applying an existing claim would undo an expansion.
     await project.up({ db, web });
     expect(project.writes.filter((line) => line.includes("persistentvolumeclaims"))).toEqual([]);
+  });
+
+  test("expands a volume to the default size, but never shrinks it", async () => {
+    const project = new Project();
+    const sizes = [];
+    for (const size of ["5Gi", "10Gi", "11Gi", undefined]) {
+      project.dataSettings = { size };
+      await project.up({ db });
+      const { spec } = await cluster.client.get(claims, { namespace: project.namespace, name: "data" });
+      sizes.push(spec.resources!.requests!["storage"]);
+    }
+    expect(sizes).toEqual(["5Gi", "10Gi", "11Gi", "11Gi"]);
+  });
+
+  test.each([undefined, "5Gi"])("refuses a new class for a volume of size %p, until it is converted", async (size) => {
+    const project = new Project();
+    project.dataSettings = { size };
+    await project.up({ db });
+    project.dataSettings = { size, storageClass: "replicated" };
+    const { namespace } = project;
+    await expect(project.up({ db })).rejects.toThrow(`agent volume move data -n ${namespace} --replicate`);
+
+    const name = (await cluster.client.get(claims, { namespace, name: "data" })).spec.volumeName!;
+    const metadata = { annotations: { [localVolumeAnnotations.directory]: "replicated.data" } };
+    await cluster.client.patch(resourceReferences.persistentVolumes, { name }, { metadata }, { type: "merge" });
+    await project.up({ db });
+    expect(project.warnings).toEqual([]);
   });
 
   test("deletes an old network only when no pod needs it", async () => {

@@ -7,12 +7,10 @@
 import { ensureNamespace, undefinedIfNotFound } from "#api/client/index.ts";
 import type { KubeObject, Manifest } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
-import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import {
   type AcceptedRisks,
   type ApplicationState,
   type Declaration,
-  findObject,
   findRisks,
   isClaim,
   isImmutableConfig,
@@ -37,6 +35,7 @@ import { composeAnnotations, composeServiceOf, toDnsLabel } from "../names.ts";
 import { ComposeError } from "../diagnostics.ts";
 import { applyWorkload, composeApplicationOf, releaseContextOf, type RolloutOperation } from "./application.ts";
 import { includeInBackups } from "./backup-rules.ts";
+import { adaptToLiveClaim, findClassChanges } from "./claims.ts";
 import { type WaitCondition, evaluateWaitCondition, revisionOf } from "./conditions.ts";
 import { closedPortOf } from "./container-state.ts";
 import { pinProjectImages } from "./images.ts";
@@ -59,7 +58,6 @@ import {
   workloadsOf,
 } from "./workloads.ts";
 import { serviceTemplateOf } from "../convert/pod-template.ts";
-import { defaultClaimSize } from "../convert/mounts.ts";
 
 export interface UpOptions extends Pick<ComposeOperation, "timeoutSeconds"> {
   /** The services to start. Dependencies that are not listed are not waited for. */
@@ -193,7 +191,10 @@ async function planUp(
   const application = composeApplicationOf(handle, options.timeoutSeconds);
   const state = await readApplicationState(application);
   const { declaration, names } = declare(state, conversion, options);
-  const problems = await findMissingExternals(handle, conversion, names);
+  const problems = [
+    ...(await findMissingExternals(handle, conversion, names)),
+    ...(await findClassChanges(handle, objectsInApplyOrder(conversion, names), state.present)),
+  ];
   const plan = await planRelease(application, state, { ...declaration, problems });
   if ((options.orphans ?? "warn") === "warn") warnOfOrphans(handle, conversion, before);
   if (plan.changes.length > 0) warnOfReplacedRelease(handle, state.history.at(-1)?.release, options.source);
@@ -214,7 +215,9 @@ function declare({ present, settings }: ApplicationState, conversion: ConvertedP
   const keepsCheckout = conversion.checkout === undefined || (isPartial && hostCheckout in settings.annotations);
   const declaration: Declaration = {
     ...options.source,
-    applied: objectsInApplyOrder(conversion, names).filter((each) => isApplied(each) && !isKeptClaim(each, present)),
+    applied: objectsInApplyOrder(conversion, names)
+      .filter(isApplied)
+      .flatMap((each) => adaptToLiveClaim(each, present) ?? []),
     stale: staleObjects(conversion, present, options.orphans === "remove" ? [...updated, ...orphans] : updated),
     orphans: options.orphans === "remove" ? [] : orphans.map(toDnsLabel),
     disabled: conversion.disabled.map(toDnsLabel),
@@ -293,15 +296,6 @@ export function warnOfOrphans(
     `the project ${project} has orphan services, which these files do not define: ${orphans.join(", ")}. ` +
       "They were left as they are; to remove them, pass --remove-orphans",
   );
-}
-
-/** A claim that the user has expanded must not be reset to the default size. */
-function isKeptClaim(object: KubeObject, present: readonly KubeObject[]): boolean {
-  const hasDefaultSize =
-    isClaim(object) &&
-    (object as Manifest<PersistentVolumeClaim>).spec?.resources?.requests?.["storage"] === defaultClaimSize;
-  const live = findObject(present, object);
-  return hasDefaultSize && live !== undefined && !live.metadata.deletionTimestamp;
 }
 
 async function findMissingExternals(
