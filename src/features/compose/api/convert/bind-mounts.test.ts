@@ -202,3 +202,11 @@ test("nothing that a viewer can read contains a variable's value, or depends on 
     /^\/bin\/sh -c exec check "\$\w+"$/,
   );
 });
+
+test("data that has moved into the cluster stays there when a new node gets the name of the former one", () => {
+  const web = { volumes: ["./data:/var/lib/db"] };
+  const first = after(convert(web, onNode));
+  const moved = convert(web, { ...first, nodes: [nodes[1]!] });
+  const { deployed } = after(moved);
+  expect(podOf(convert(web, { settings: first.settings, deployed })).volumes).toEqual(podOf(moved).volumes);
+});

@@ -171,14 +171,16 @@ function keptCheckoutMountOf(
   const hostPath = posix.join(directory, path);
   const earlier = earlierPlacementsOf(context);
   // A restore may have taken the files to another node.
-  const node =
-    earlier.find(({ volumes }) => volumes.some((each) => each.hostPath?.path === hostPath))?.node ?? checkout.node;
+  const user = earlier.find(({ volumes }) => volumes.some((each) => each.hostPath?.path === hostPath));
+  const node = user?.node ?? checkout.node;
   const isGone = nodes.length > 0 && !nodes.some(({ name }) => name === node);
   if (isGone || (context.extension.node ?? node) !== node) return undefined;
 
   const usesClaim = earlier.some(({ volumes }) =>
     volumes.some((each) => isProjectDirectoryClaim(each.persistentVolumeClaim?.claimName ?? "")),
   );
+  // The data has moved into the cluster, and the record is out of date.
+  if (isData && usesClaim && user === undefined) return undefined;
   const recordedHash = getKey(contentHashes, path);
   const isNewData = isData && !usesClaim && !context.files.stat(bind.source)?.isFile;
   if (!(recordedHash !== undefined || isNewData) || (contentHash !== undefined && contentHash !== recordedHash))
