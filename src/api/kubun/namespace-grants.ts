@@ -33,6 +33,17 @@ export const isAdministratorsOnly = (
   labels[podSecurityEnforceLabel] === "baseline" &&
   !bindings.some(mayGrantWrites);
 
+/**
+ * Reports whether a tenant may have left pods or releases in a namespace. Without Pod Security, a former tenant could
+ * have taken over the nodes anyway.
+ */
+export const mayHaveHadTenant = (
+  labels: Readonly<Record<string, string>> | undefined,
+  bindings: readonly Pick<RoleBinding, "roleRef">[],
+): boolean =>
+  bindings.some(mayGrantWrites) ||
+  ((labels?.[podSecurityEnforceLabel] ?? "privileged") !== "privileged" && !isAdministratorsOnly(labels, bindings));
+
 /** Any role other than `view` counts. */
 export const mayGrantWrites = ({ roleRef }: Pick<RoleBinding, "roleRef">): boolean =>
   roleRef.kind !== "ClusterRole" || roleRef.name !== "view";

@@ -16,7 +16,8 @@ const tenant = createClient({ transport: asTenant, userAgent: "test" });
 
 async function up(name: string, web: object, { isTenant = false, exitCode = 0, flag = "-d" } = {}): Promise<string> {
   const path = `${testDirectory()}/compose.yaml`;
-  const file = { services: { web: { image: "endless", ...web } }, networks: { backend: { name: "backend" } } };
+  const networks = { backend: { name: "backend" }, older: { name: "older" } };
+  const file = { services: { web: { image: "endless", ...web } }, networks };
   await Bun.write(path, JSON.stringify(file));
   return agent(`compose -f ${path} -p ${name} up ${flag}`, exitCode, isTenant ? { transport: asTenant } : {});
 }
@@ -52,9 +53,16 @@ test("a named network admits only the namespaces that an administrator has added
   await up("staging", web, { isTenant: true });
   expect(await peersOf("staging")).toEqual(shared);
 
-  expect(await up("later", web)).toContain("because the users of staging");
+  expect(await up("later", web)).toContain("former users of staging");
   expect(await peersOf("later")).toEqual([own]);
   expect(await agent("user add bob --role edit -n first", "any")).toContain("network backend in second, staging");
+});
+
+test("a namespace's pods can outlive its tenant, so its networks are not shared without an administrator", async () => {
+  const web = { networks: ["older"] };
+  await up("abandoned", web);
+  await ensureNamespace({ client: cluster.client, namespace: "abandoned", warn: () => undefined, isForTenant: true });
+  expect(await up("production", web)).toContain("the network older is closed");
 });
 
 test("permission to write a namespace does not include its grants", async () => {

@@ -42,5 +42,5 @@ export { builtImageNameOf, ImagePins, pinImage, pinsNameOf, updatePulledPins } f
 export { deletePullPods } from "./pull-pod.ts";
 export { planRollback, rollBackFailedRelease, type RollbackOptions, type RollbackPlan } from "./rollback.ts";
 export { planScale } from "./scale.ts";
-export { type ApplicationSettings, contentHashOf, readSettings, settingsNameOf } from "./settings.ts";
+export { type ApplicationSettings, contentHashOf, settingsNameOf } from "./settings.ts";
 export { assignedNodeOf } from "./persistent-mounts.ts";

@@ -8,7 +8,7 @@ import {
   type PodDependency,
   podTemplateOf,
 } from "#api/index.ts";
-import { isAdministratorsOnly, mayGrantWrites, podSecurityEnforceLabel } from "#api/kubun/index.ts";
+import { mayHaveHadTenant } from "#api/kubun/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { cloneJson, errorMessage } from "#lib/base/index.ts";
@@ -190,11 +190,8 @@ async function findHostRisks(
   if (risks.length === 0) return [];
   try {
     const { items } = await client.list(resourceReferences.roleBindings, { namespace });
-    const { labels = {} } = (await client.get(resourceReferences.namespaces, { name: namespace })).metadata;
-    // A former tenant's releases remain. Without Pod Security, that tenant could take over the nodes anyway.
-    const mayHaveHadTenant =
-      (labels[podSecurityEnforceLabel] ?? "privileged") !== "privileged" && !isAdministratorsOnly(labels, items);
-    return items.some(mayGrantWrites) || mayHaveHadTenant ? risks : [];
+    const { labels } = (await client.get(resourceReferences.namespaces, { name: namespace })).metadata;
+    return mayHaveHadTenant(labels, items) ? risks : [];
   } catch (error) {
     // The caller is a tenant, whose hosts admission checks.
     if (isReason(error, "Forbidden")) return [];

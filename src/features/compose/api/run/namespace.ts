@@ -5,7 +5,7 @@ import {
   administratorsOnlyLabel,
   formatLabelCommand,
   isAdministratorsOnly,
-  mayGrantWrites,
+  mayHaveHadTenant,
   networkLabelPrefix,
   podSecurityEnforceLabel,
 } from "#api/kubun/index.ts";
@@ -127,7 +127,9 @@ async function joinNetwork(handle: ProjectHandle, label: string, isLocal: boolea
 
 function describeClosedNetwork(namespace: string, label: string, withTenants: readonly string[] = []): string {
   const reason =
-    withTenants.length > 0 ? `, because the users of ${withTenants.join(", ")} could reach all services on it` : "";
+    withTenants.length > 0
+      ? `, because current or former users of ${withTenants.join(", ")} could reach all services on it`
+      : "";
   return (
     `the network ${networkNameOf(label)} is closed to other namespaces${reason}; to share it, have an administrator run ` +
     `"${formatLabelCommand(namespace, label)}", and deploy again`
@@ -135,13 +137,19 @@ function describeClosedNetwork(namespace: string, label: string, withTenants: re
 }
 
 /** Returns the network's other namespaces, and whose tenants joining would connect. Undefined if that may not be read. */
-async function readMembers({ client, namespace }: ProjectHandle, label: string) {
+async function readMembers(handle: ProjectHandle, label: string) {
+  const { client, namespace } = handle;
   try {
     const { items } = await client.list(namespaces, { labelSelector: `${label}=true` });
     const others = items.map(({ metadata }) => metadata.name);
-    const bindings = others.length > 0 ? (await client.list(roleBindings)).items.filter(mayGrantWrites) : [];
-    const hasTenant = (name: string) => bindings.some(({ metadata }) => metadata.namespace === name);
-    return { others, withTenants: [namespace, ...others].filter(hasTenant) };
+    if (others.length === 0) return { others, withTenants: [] };
+    const bindings = Map.groupBy((await client.list(roleBindings)).items, ({ metadata }) => metadata.namespace);
+    const labels = new Map([[namespace, await readNamespaceLabels(handle)]]);
+    for (const { metadata } of items) labels.set(metadata.name, metadata.labels ?? {});
+    const withTenants = [...labels.keys()].filter((name) =>
+      mayHaveHadTenant(labels.get(name), bindings.get(name) ?? []),
+    );
+    return { others, withTenants };
   } catch (error) {
     if (isReason(error, "Forbidden")) return undefined;
     throw error;
