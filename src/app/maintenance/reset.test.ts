@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { writeMirror } from "#lib/base/io.ts";
 import { unmountTree } from "#lib/linux/io.ts";
 import { mustRun } from "#scripts/run.ts";
 import { createFileDisk } from "#store/member/index.ts";
@@ -67,6 +68,14 @@ test("a reset of a copied data directory leaves the containers of the original a
   for (const dataDirectory of [copy, original])
     await resetNode({ dataDirectory, keepData: false, onStep: (step) => steps.push(step) });
   expect(steps).toEqual(["data", "containers", "data"]);
+});
+
+test("a reset keeps the backups' keys if only their mirror is left", async () => {
+  const dataDirectory = dataDirectoryWith([...userFiles, ...nodeFiles.filter((each) => each !== "encryption.keys")]);
+  const keys = `${Buffer.alloc(32, 1).toBase64()}\n`;
+  writeMirror(join(dataDirectory, "encryption.keys"), keys);
+  await resetNode({ dataDirectory, keepData: false });
+  expect(findUserData(dataDirectory).map(({ type }) => type)).toContain("keys");
 });
 
 test("a reset keeps volumes, snapshots, backups and their keys, even when it is repeated", async () => {

@@ -34,6 +34,7 @@ import type { RuntimeName } from "../config/node-config.ts";
 import { lockDataplane } from "../preflight/dataplane-lock.ts";
 import { assertAgentNotRunning } from "../preflight/preflight.ts";
 import { killProcesses } from "../preflight/stray-processes.ts";
+import { scrubSmallFiles } from "../scrub/small-files.ts";
 import { removeApiRedirect } from "../server/api/hold-api-address.ts";
 import { createCniNetwork, createNetwork } from "../subprocesses/kubelet/runtime.ts";
 import { isSameDirectory } from "./same-directory.ts";
@@ -126,7 +127,10 @@ async function removeOwned(path: string): Promise<readonly PreservedPath[]> {
 /** Preserves the keys needed to read the Secrets in backups, under a name that a new node will not load. */
 function keepKeysOfBackups(paths: DataPaths): void {
   const hasBackups = existsSync(paths.backups) && readdirSync(paths.backups).length > 0;
-  if (!hasBackups || !existsSync(paths.encryptionKeys)) return;
+  if (!hasBackups) return;
+  // The mirrors are about to be deleted, and may be the only good copies.
+  scrubSmallFiles(createSystemWorld({ level: "error" }), paths);
+  if (!existsSync(paths.encryptionKeys)) return;
   const time = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, "");
   const files = [paths.retiredEncryptionKeys, paths.encryptionKeys].filter((path) => existsSync(path));
   replaceFileSync(join(paths.root, preservedKeysPrefix + time), files.map(readKeyFileText).join(""));
