@@ -8,7 +8,7 @@
  */
 export const formatVersions = {
   // On disk.
-  dataDirectory: only(2),
+  dataDirectory: only(3),
   raftLog: only(2),
   history: only(1),
   metricsHistory: only(1),
@@ -20,7 +20,7 @@ export const formatVersions = {
   offlineCache: only(1),
   upgradeState: only(1),
   revocationList: only(1),
-  backup: only(3),
+  backup: only(4),
   // In the store.
   clusterRecord: only(1),
   keyRing: only(2),

@@ -37,8 +37,9 @@ export function readFileHeader(
   const header = parse(frame.payload);
   if (header.format !== formatVersion) {
     // Not a CorruptionError, because the file must not be replaced.
+    const writer = header.format > formatVersion ? "a newer" : "an older";
     throw new FormatError(
-      `${path} has format ${header.format}; this version reads ${formatVersion}. Use a newer version.`,
+      `${path} has format ${header.format}; this version reads ${formatVersion}. Use ${writer} version.`,
     );
   }
   if (header.type !== type) throw new CorruptionError(`${path} is a ${header.type}, not a ${type}`);
