@@ -131,6 +131,17 @@ describe("the standby", () => {
     expect(capture!.parents).toEqual(snapshots.slice(0, 1));
   });
 
+  test("that is not ready does not count as current", async () => {
+    const controller = await start({ phase: "Seeding", standby: "m2" });
+    await until(async () => {
+      await controller.reconcile(name);
+      return (await statusOf()).phase === "Current";
+    });
+    await api.patch(nodes, "m2", readiness(false));
+    await controller.reconcile(name);
+    expect(await statusOf()).toMatchObject({ phase: "Behind", message: "the standby m2 is not ready" });
+  });
+
   test("is remembered while the primary is lost, even if the VolumeReplication is deleted", async () => {
     const controller = await start(undefined);
     await api.client.delete(volumeReplications, { name });
@@ -156,6 +167,18 @@ describe("the standby", () => {
     await controller.reconcile(name);
     expect(await statusOf()).toMatchObject({ phase: "Waiting", standby: "m2", copyTime: current.copy!.copyTime });
   });
+});
+
+test("a fence that the primary has not confirmed is requested again at once", async () => {
+  const controller = await start({ phase: "Seeding", standby: "m2" }, (line) =>
+    line.endsWith("/fence") ? new Response("starting", { status: 500 }) : undefined,
+  );
+  await until(async () => {
+    await controller.reconcile(name);
+    return (await statusOf()).phase === "Current";
+  });
+  expect((await controller.reconcile(name))!.requeueAfterMs).toBeLessThanOrEqual(2_000);
+  expect(controller.writes).toContain("POST nodes/m1/proxy/replication/fence");
 });
 
 test("a replaced standby takes over again if the primary responds, but has lost the files", async () => {
@@ -226,7 +249,8 @@ describe("the standby's copy of a volume that was restored while its files were 
   test("is looked for only once, so that a standby that fails much later causes no alarm", async () => {
     await restore("m1", restored);
     const controller = await start(undefined);
-    await controller.reconcile(name);
+    for (let step = 0; step < 2; step++) await controller.reconcile(name);
+    expect(controller.writes).not.toContain(promoteLine);
     await api.patch(nodes, "m2", readiness(false));
     await until(async () => {
       await controller.reconcile(name);

@@ -35,7 +35,7 @@ export interface VolumeReplicationStatus {
   readonly phase: (typeof phases)[number];
   /** Why the volumes have no current copy, or do not fail over automatically. */
   readonly message?: string | undefined;
-  /** When the phase began (RFC 3339). */
+  /** When `phase` or `failover` last changed (RFC 3339). */
   readonly lastTransitionTime?: string | undefined;
   readonly standby?: string | undefined;
   /** A replaced standby, which keeps its copy until the new standby has one. */

@@ -129,12 +129,12 @@ const volumeReplicationController: ControllerDescriptor = {
 
     async function record(replication: VolumeReplication, next: VolumeReplicationStatus): Promise<void> {
       const { metadata, spec, status } = replication;
-      const isSamePhase = next.phase === status?.phase;
+      const isSameState = next.phase === status?.phase && next.failover === status.failover;
       const isRecent = clock.monotonicMs() - (messageWrittenMs.get(metadata.name) ?? -Infinity) < messageIntervalMs;
-      const keepsMessage = isSamePhase && isRecent && next.phase !== "Waiting" && next.message && status.message;
+      const keepsMessage = isSameState && isRecent && next.phase !== "Waiting" && next.message && status.message;
       const message = keepsMessage ? status.message : next.message;
       if (message !== status?.message) messageWrittenMs.set(metadata.name, clock.monotonicMs());
-      const lastTransitionTime = isSamePhase ? status.lastTransitionTime : formatTime(clock.now());
+      const lastTransitionTime = isSameState ? status.lastTransitionTime : formatTime(clock.now());
       const isRefused = spec.promote && !next.promotion;
       const promotionError = isRefused ? next.message : status?.promotionError;
       const changes = { message, lastTransitionTime, promotionError };

@@ -132,15 +132,15 @@ export class Replicator {
     const failover = isFenced && isCurrent ? "Automatic" : "Manual";
     const status: VolumeReplicationStatus = replacement
       ? { phase: "Seeding", standby: replacement, failover }
-      : isCurrent
-        ? { phase: "Current", standby, failover, message: blocker ?? this.#fence?.error }
+      : isCurrent && isStandbyReady
+        ? { phase: "Current", standby, failover, message: blocker ?? (isFenced ? undefined : this.#fence?.error) }
         : copy
           ? { phase: "Behind", standby, failover, message: failure, copyTime: copy.copyTime }
           : { phase: failure === undefined ? "Seeding" : "Unprotected", standby, failover, message: failure };
     const formerStandby = isCurrent ? undefined : (view.replication.status?.formerStandby ?? (replacement && standby));
     return {
       status: { ...status, formerStandby: formerStandby === status.standby ? undefined : formerStandby },
-      requeueAfterMs,
+      requeueAfterMs: this.#fence?.error ? Math.min(requeueAfterMs, waitingPollMs) : requeueAfterMs,
     };
   }
 
@@ -217,7 +217,11 @@ export class Replicator {
       directory,
     }));
     const request = JSON.stringify(volumes);
-    if (this.#fence?.request !== request || this.#nowMs() - this.#fence.atMs >= policy.intervalMs) {
+    if (
+      this.#fence?.request !== request ||
+      this.#fence.error ||
+      this.#nowMs() - this.#fence.atMs >= policy.intervalMs
+    ) {
       const call = callKubelet(this.#context, replication.spec.nodeName, primaryRoutes.fence, {
         name: this.#name,
         volumes,

@@ -28,7 +28,7 @@ export function* replicationProblems(state: ReplicationState, context: RuleConte
       yield { code: "VolumeUnprotected", ...common, parameters: { node } };
     else if (phase === "Behind" && context.isOverdue(since))
       yield { code: "StandbyBehind", ...common, node: standby, parameters: { standby, copyTime } };
-    else if (phase === "Current" && detail !== undefined)
+    else if (phase === "Current" && detail !== undefined && context.isOverdue(since))
       yield { code: "FailoverManual", ...common, node: standby, parameters: { standby, node } };
   }
 }
