@@ -276,14 +276,21 @@ describe("a volume restore", () => {
     await api.add(localVolumeInventories, inventoryOf(names));
     await setReady("m1", isReady);
     expect(await (await start(ofData)).step(2)).toMatchObject({ phase: "Succeeded" });
-    const state = {
-      nodes: [],
-      volumeMoves: [],
-      persistentVolumes: [await api.get(volumes, "data")],
-      localVolumeInventories: [asCreated(inventoryOf(["data"]))],
+    const problemsOfNode = async () => {
+      const state = {
+        nodes: [await api.get(nodes, "m1")],
+        volumeMoves: [],
+        persistentVolumes: [await api.get(volumes, "data")],
+        localVolumeInventories: [asCreated(inventoryOf(["data"]))],
+      };
+      const context = { isOverdue: () => false } as unknown as RuleContext;
+      return [...localVolumeProblems(state, context)].filter(({ object }) => object.kind === "Node");
     };
-    const problems = [...localVolumeProblems(state, {} as RuleContext)].filter(({ object }) => object.kind === "Node");
-    expect<readonly string[]>(problems.map(({ code }) => code)).toEqual(expected);
+    if (!isReady) expect(await problemsOfNode()).toEqual([]);
+    await setReady("m1", true);
+    expect(await problemsOfNode()).toMatchObject(
+      expected.map((code) => ({ code, parameters: { claim: "default/data" } })),
+    );
   });
 
   test("is reported on the claim as a rewind, even if it is interrupted", async () => {

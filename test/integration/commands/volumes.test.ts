@@ -1,5 +1,8 @@
+import { expect } from "bun:test";
+import { resourceReferences } from "#api/client/index.ts";
 import { localVolumeAnnotations, localVolumeInventories, volumeMoves } from "#api/index.ts";
 import { backupRules, savedPathAnnotation } from "#features/backup/api/index.ts";
+import { rewindsOf } from "#features/backup/api/rewinds.ts";
 import { dryRuns, formats, helpTranscript, note, reply, run, runEach, transcript } from "./harness.ts";
 import {
   add,
@@ -10,9 +13,11 @@ import {
   addVolume,
   advance,
   change,
+  client,
   pods,
   remove,
   savedVolume,
+  setStatus,
   volumes,
 } from "./objects.ts";
 import { inTurn } from "./surroundings.ts";
@@ -150,6 +155,33 @@ transcript("a volume switches to other files, and only its own pods restart", as
   await runEach("volume restore --empty --node m2", ["lost", "orphan", "orphan"], {
     meanwhile: [() => remove(pods, "default/new")],
   });
+});
+
+transcript("going back to the former files withdraws the report that they were replaced", async () => {
+  await addVolumes();
+  await change(volumes, "pv-db", { metadata: { annotations: { [localVolumeAnnotations.used]: "once" } } });
+  for (const location of ["m2/old", "m1/pv-db"]) await run(`volume restore db --directory ${location} --yes`);
+  const claim = await client.get(resourceReferences.persistentVolumeClaims, { namespace: "default", name: "db" });
+  expect(rewindsOf(claim).map((each) => each.directory)).toEqual(["m2/old"]);
+});
+
+transcript("newer files get a claim with the former constraints, and an error says how to release them", async () => {
+  await addVolumes();
+  const { newerFiles, podConstraints } = localVolumeAnnotations;
+  await change(volumes, "pv-db", { metadata: { annotations: { [newerFiles]: "m2/spare", [podConstraints]: "[{}]" } } });
+  await addClaim("saved", { volumeName: "pv-saved" });
+  await run("volume restore saved --directory m2/spare");
+  await setStatus(volumes, "pv-saved", { phase: "Released" });
+  await run("volume delete m2/spare --yes");
+});
+
+transcript("--replicate says what it does, and does it only once", async () => {
+  await addVolumes();
+  await run("volume move db --replicate --dry-run");
+  await change(volumes, "pv-db", {
+    metadata: { annotations: { [localVolumeAnnotations.directory]: "replicated.db" } },
+  });
+  await run("volume move db --replicate");
 });
 
 transcript("--empty lets pods start without a host path that waits for its backup", async () => {

@@ -245,7 +245,7 @@ describe("a volume move", () => {
     expect(await step()).toMatchObject({ phase, message });
   });
 
-  const replaced = "the volume data was deleted or restored during the move";
+  const replaced = "the volume data was deleted, restored or failed over during the move";
   test.each<[string, () => unknown, string]>([
     ["is restored", () => place("m1", "data.restored"), replaced],
     ["is deleted", () => api.remove(volumes, "data"), replaced],

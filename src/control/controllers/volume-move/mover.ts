@@ -206,7 +206,7 @@ export class VolumeMover {
     const read = async ({ name, sourceDirectory, targetDirectory }: MovingVolume): Promise<PersistentVolume> => {
       const volume = await undefinedIfNotFound(this.#client.get(volumeResource, { name }));
       if (volume !== undefined && [sourceDirectory, targetDirectory].includes(localDirectoryOf(volume))) return volume;
-      throw new PermanentError(`the volume ${name} was deleted or restored during the move`);
+      throw new PermanentError(`the volume ${name} was deleted, restored or failed over during the move`);
     };
     return Promise.all(this.#status.volumes!.map(read));
   }

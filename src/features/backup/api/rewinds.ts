@@ -30,8 +30,8 @@ export function rewindsOf({ metadata }: PersistentVolumeClaim): readonly Rewind[
 }
 
 /** Returns the claim's new annotation. A repeated attempt to replace the same directory replaces its record. */
-export function rewindsAnnotationWith(claim: PersistentVolumeClaim, added: Rewind): string {
-  return [...rewindsOf(claim).filter(({ directory }) => directory !== added.directory), added]
+export function rewindsAnnotationWith(claim: PersistentVolumeClaim, added: Rewind, undone?: string): string {
+  return [...rewindsOf(claim).filter(({ directory }) => directory !== added.directory && directory !== undone), added]
     .slice(-rewindsMax)
     .map(({ time, cause, backupTime = "-", directory }) => `${time} ${cause} ${backupTime} ${directory}`)
     .join("\n");

@@ -48,11 +48,19 @@ export function findUnknownDirectory({ volumes, unknown }: VolumeOverview, locat
   const directory = unknown.find((each) => directoryIdOf(each) === location);
   if (directory !== undefined) return directory;
   const owner = volumes.find(({ nodeName, directory: name }) => directoryIdOf({ nodeName, name }) === location);
-  throw new UsageError(
-    owner === undefined
-      ? `${location} is not a set-aside or unknown directory; write NODE/DIRECTORY as "agent volume list" shows it`
-      : `${location} belongs to the volume ${owner.volume.metadata.name}; it is deleted together with its claim`,
-  );
+  if (owner === undefined)
+    throw new UsageError(
+      `${location} is not a set-aside or unknown directory; write NODE/DIRECTORY as "agent volume list" shows it`,
+    );
+  const { metadata, spec, status } = owner.volume;
+  const release = `"agent delete persistentvolume ${metadata.name}"`;
+  const advice =
+    spec.persistentVolumeReclaimPolicy !== "Retain"
+      ? "it is deleted together with its claim"
+      : status?.phase === "Bound"
+        ? `to release it, delete the claim ${spec.claimRef?.name}, and run ${release}`
+        : `to release it, run ${release}`;
+  throw new UsageError(`${location} belongs to the volume ${metadata.name}; ${advice}`);
 }
 
 /** Tells the user what to do with the set-aside files in `location`, which has the form `NODE/DIRECTORY`. */

@@ -3,6 +3,7 @@ import { type Client, undefinedIfNotFound, resourceReferences, switchVolumeDirec
 import {
   controllerOf,
   formatTime,
+  formerDirectoriesOf,
   isConditionTrue,
   keyOf,
   localVolumeAnnotations,
@@ -23,7 +24,7 @@ import { recordRewind } from "#features/backup/api/record-rewind.ts";
 import { planSourceRestore } from "#features/backup/cli/restore/claim-or-path.ts";
 import { newClaim } from "#features/backup/cli/restore/new-claim.ts";
 import { backupSourceIdOf } from "#features/backup/cli/volume/rules.ts";
-import type { UnknownDirectory } from "../problems/index.ts";
+import type { UnknownDirectory, VolumeOverview } from "../problems/overview.ts";
 import { describeSetAside, findUnknownDirectory, readVolumeOverview } from "./directories.ts";
 import { planPromotion } from "./promote.ts";
 
@@ -101,7 +102,7 @@ async function planRestore(io: Io, argument: string, options: Options): Promise<
       describe: () => ({ text: `This gives the claim ${claimName} the files of ${options.directory}.\n`, data }),
       async apply(print) {
         const receiver = claim ?? (await client.create(claimResource, newClaim({ namespace, name: claimName }, dir)));
-        await createVolume(client, receiver, dir);
+        await createVolume(client, receiver, dir, podConstraintsOf(surveyed, options.directory!));
         print({ text: `persistentvolumeclaim/${claimName} has the files of ${options.directory}\n`, data });
       },
     };
@@ -136,7 +137,7 @@ async function planRestore(io: Io, argument: string, options: Options): Promise<
     describe: () => ({ text, data }),
     async apply(print) {
       const rewind = { time: formatTime(Date.now()), cause: "restore", backupTime: undefined } as const;
-      if (!isSwitched) await recordRewind(client, volume, rewind);
+      if (!isSwitched) await recordRewind(client, volume, rewind, options.directory);
       await switchVolumeDirectory(client, volume, location, location.directory);
       const pods = await podsToReplace();
       for (const { metadata } of pods) {
@@ -204,14 +205,33 @@ async function emptyLocation(
   return { nodeName, directory, annotations: { [localVolumeAnnotations.used]: null } };
 }
 
+/** Without the constraints of the former volume, no standby could be chosen until a pod uses the new claim. */
+function podConstraintsOf({ volumes }: VolumeOverview, location: string): Readonly<Record<string, string>> {
+  const key = localVolumeAnnotations.podConstraints;
+  const former = volumes.find(({ volume }) =>
+    [...formerDirectoriesOf(volume, "newerFiles"), ...formerDirectoriesOf(volume, "setAside")].includes(location),
+  );
+  const constraints = former?.volume.metadata.annotations?.[key];
+  return constraints === undefined ? {} : { [key]: constraints };
+}
+
 /** The files are older than this claim, so they are retained when the claim is deleted. */
-async function createVolume(client: Client, claim: PersistentVolumeClaim, directory: UnknownDirectory): Promise<void> {
+async function createVolume(
+  client: Client,
+  claim: PersistentVolumeClaim,
+  directory: UnknownDirectory,
+  inherited: Readonly<Record<string, string>>,
+): Promise<void> {
   const { nodeName, annotations } = locationOfDirectory(directory);
   const volume = newLocalVolume(claim, {
     name: claim.spec?.volumeName || `pvc-${claim.metadata.uid}`,
     nodeName,
     reclaimPolicy: "Retain",
-    annotations: { ...(annotations as Record<string, string>), [localVolumeAnnotations.directory]: directory.name },
+    annotations: {
+      ...inherited,
+      ...(annotations as Record<string, string>),
+      [localVolumeAnnotations.directory]: directory.name,
+    },
   });
   await client.create(volumeResource, volume);
 }

@@ -74,7 +74,7 @@ export const volumeProblemDefinitions = {
     severity: "warning",
     what: "Directory {directory} is back. It holds the only copy of what {claim} wrote last before its files were replaced.",
     remedy:
-      'Save the files with "agent volume restore NEW-CLAIM --directory {directory}" and "agent volume export NEW-CLAIM FILE". Deleting the directory also clears this problem, but loses those writes.',
+      'Save the files with "agent volume restore NEW-CLAIM --directory {directory}" and "agent volume export NEW-CLAIM FILE". Then delete that claim and its PersistentVolume. "agent volume delete {directory}" clears this problem, and deletes those writes.',
   },
   VolumeUnknown: {
     severity: "warning",
@@ -96,7 +96,7 @@ export const volumeProblemDefinitions = {
   },
   VolumeMoveFailed: {
     severity: "warning",
-    what: "The volume {volume} could not be moved. Its files are still on the node {node}.",
+    what: "The volume {volume} could not be moved off the node {node}. The move has deleted none of its files.",
     remedy: 'Fix the cause and move it again. "agent delete volumemove {name}" clears this problem.',
   },
 } satisfies Record<string, ProblemDefinition>;

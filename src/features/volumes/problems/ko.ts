@@ -58,7 +58,7 @@ export const volumeProblemsKorean: Readonly<Record<keyof typeof volumeProblemDef
   VolumeHasNewerFiles: {
     what: "{directory} 디렉터리가 돌아왔습니다. {claim} 클레임의 파일이 교체되기 직전에 쓴 내용은 이 디렉터리에만 있습니다.",
     remedy:
-      '"agent volume restore NEW-CLAIM --directory {directory}" 명령과 "agent volume export NEW-CLAIM FILE" 명령으로 파일을 저장하세요. 디렉터리를 삭제해도 이 문제는 사라지지만, 그 내용을 잃게 됩니다.',
+      '"agent volume restore NEW-CLAIM --directory {directory}" 명령과 "agent volume export NEW-CLAIM FILE" 명령으로 파일을 저장하세요. 그런 다음 그 클레임과 PersistentVolume을 삭제하세요. "agent volume delete {directory}" 명령을 실행하면 이 문제가 사라지고, 그 내용도 삭제됩니다.',
   },
   VolumeUnknown: {
     what: "{directory} 디렉터리에 클러스터가 모르는 볼륨의 파일이 있습니다. 마지막 클레임은 {claim}입니다.",
@@ -76,7 +76,7 @@ export const volumeProblemsKorean: Readonly<Record<keyof typeof volumeProblemDef
       '노드의 kubelet/snapshots에서 필요한 파일을 복사한 뒤 "agent volume delete {directory}" 명령으로 삭제하세요.',
   },
   VolumeMoveFailed: {
-    what: "{volume} 볼륨을 옮기지 못했습니다. 파일은 {node} 노드에 그대로 있습니다.",
+    what: "{volume} 볼륨을 {node} 노드에서 옮기지 못했습니다. 이동 과정에서 삭제된 파일은 없습니다.",
     remedy: '원인을 없애고 다시 옮기세요. "agent delete volumemove {name}" 명령을 실행하면 이 문제가 사라집니다.',
   },
 };

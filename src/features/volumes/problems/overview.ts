@@ -111,7 +111,13 @@ export function volumeOverviewOf(state: VolumeState): VolumeOverview {
     (status?.promotion?.volumes ?? []).map(({ targetDirectory }) => `${status!.standby}/${targetDirectory}`),
   );
   const setAside = new Set(persistentVolumes.flatMap((each) => formerDirectoriesOf(each, "setAside")));
-  const newer = new Set(persistentVolumes.flatMap((each) => formerDirectoriesOf(each, "newerFiles")));
+  const newer = new Map(
+    persistentVolumes.flatMap((each) => formerDirectoriesOf(each, "newerFiles").map((id) => [id, each] as const)),
+  );
+  const formerClaimOf = (directory: UnknownDirectory) => {
+    const claim = newer.get(directoryIdOf(directory))?.spec.claimRef;
+    return claim && { claim: `${claim.namespace}/${claim.name}` };
+  };
   const isSetAside = (directory: UnknownDirectory) =>
     setAside.has(directoryIdOf(directory)) ||
     persistentVolumes.some(({ metadata }) => metadata.name === directory.setAsideFrom);
@@ -132,6 +138,7 @@ export function volumeOverviewOf(state: VolumeState): VolumeOverview {
       .filter((directory) => getKey(known, directory.kind)?.has(directoryIdOf(directory)) === false)
       .map((directory) => ({
         ...directory,
+        ...formerClaimOf(directory),
         isSetAside: isSetAside(directory),
         hasNewerFiles: newer.has(directoryIdOf(directory)),
       })),

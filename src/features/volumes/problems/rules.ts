@@ -1,6 +1,13 @@
 /** Rules for local volumes: missing or unreachable files, rewinds, files without a volume, and failed moves. */
 import { inventoryDirectoriesMax } from "#api/bundled/index.ts";
-import { formatAge, hostPathId, isConditionTrue, localVolumeAnnotations, localVolumeDriver } from "#api/index.ts";
+import {
+  formatAge,
+  hostPathId,
+  isConditionTrue,
+  isNodeReady,
+  localVolumeAnnotations,
+  localVolumeDriver,
+} from "#api/index.ts";
 import {
   agentCommandFor,
   hasFailedStore,
@@ -52,6 +59,9 @@ export function* localVolumeProblems(state: VolumeState, context: RuleContext): 
     }
   }
   for (const directory of unknown.filter(({ isSetAside }) => !isSetAside)) {
+    // A node that is down has only its old inventory, and the rewind already says where the files are.
+    const node = state.nodes?.find(({ metadata }) => metadata.name === directory.nodeName);
+    if (directory.hasNewerFiles && node && !isNodeReady(node)) continue;
     const location = directoryIdOf(directory);
     const common = {
       object: { kind: "Node", name: directory.nodeName },

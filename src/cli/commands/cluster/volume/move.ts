@@ -1,5 +1,5 @@
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
-import { localVolumeNodeOf, volumeMoves } from "#api/index.ts";
+import { isReplicatedVolume, localVolumeAnnotations, localVolumeNodeOf, volumeMoves } from "#api/index.ts";
 import { checkNodeIsReady } from "#cli/arguments/node-name.ts";
 import { waitForVolumeMoves } from "#cli/changes/follow-moves.ts";
 import { openSession } from "#cli/connection/session.ts";
@@ -34,6 +34,11 @@ async function planMove(io: Io, claimName: string, options: Options): Promise<Pl
   if (volume === undefined)
     throw new UsageError(`the claim ${claimName} has no volume yet, so there is nothing to move`);
   const { to, force, replicate } = options;
+  const isMoving = volume.metadata.annotations?.[localVolumeAnnotations.moving] !== undefined;
+  if (replicate && to === undefined && isReplicatedVolume(volume) && !isMoving) {
+    const report = { text: `persistentvolumeclaim/${claim.metadata.name} is replicated already\n`, data: {} };
+    return { interaction: "quiet", describe: () => report, apply: async (print) => print(report) };
+  }
   if (replicate && to === localVolumeNodeOf(volume))
     throw new UsageError(`--replicate copies the volume to another node, but it is on ${to} already`);
   await checkNodeIsReady(client, to);
@@ -45,7 +50,7 @@ async function planMove(io: Io, claimName: string, options: Options): Promise<Pl
     ...(force && { force }),
     ...(replicate && { replicate }),
   };
-  const text = `This copies ${claimName} to ${to ?? "another node"}, restarts its pods there, and deletes its files on ${spec.sourceNodeName}.\n`;
+  const text = `This copies ${claimName} to ${replicate ? "a replicated volume on " : ""}${to ?? "another node"}, restarts its pods there, and deletes its files on ${spec.sourceNodeName}.\n`;
   return {
     interaction: "quiet",
     describe: () => ({ text, data: spec }),
