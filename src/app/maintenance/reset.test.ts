@@ -78,6 +78,12 @@ test("a reset keeps the backups' keys if only their mirror is left", async () =>
   expect(findUserData(dataDirectory).map(({ type }) => type)).toContain("keys");
 });
 
+test("the claims in a pool are named before it is deleted", () => {
+  const labels = ["kubelet/pool/volumes/replicated.pvc-1/table", "kubelet/pool/volumes/.replicated.pvc-1.label"];
+  const found = findUserData(dataDirectoryWith([...nodeFiles, ...labels, "kubelet/pool.img"]));
+  expect(found).toMatchObject([{ type: "replicated volumes", claim: "shop/db" }]);
+});
+
 test("a reset keeps volumes, snapshots, backups and their keys, even when it is repeated", async () => {
   const dataDirectory = dataDirectoryWith([...userFiles, ...nodeFiles]);
   for (let round = 0; round < 2; round++) {
