@@ -116,3 +116,9 @@ test("volumes cannot move to a dead or cordoned node", () => {
   const nodes = [node("m1"), node("m2", { ready: "False" }), { ...node("w1"), spec: { unschedulable: true } }];
   expect(plan({ nodes }).canMoveVolumes).toBe(false);
 });
+
+test("a plan warns if the node is one of exactly three servers", () => {
+  const ends = (count: number, nodeName: string) =>
+    plan({ nodeName, records: [1, 2, 3, 4].slice(0, count).map((id) => serverRecord(id)) }).endsHighAvailability;
+  expect([ends(2, "m1"), ends(3, "m1"), ends(4, "m1"), ends(3, "w1")]).toEqual([undefined, true, undefined, undefined]);
+});

@@ -40,6 +40,8 @@ export const leavePlanSchema = v.object({
   /** Pods that no controller will recreate, as `NAMESPACE/NAME`. */
   unmanagedPods: v.array(v.string()),
   blockers: v.array(leaveBlockerSchema),
+  /** Set if the node is one of exactly three servers. */
+  endsHighAvailability: v.optional(v.boolean()),
 });
 export type LeavePlan = Infer<typeof leavePlanSchema>;
 
@@ -57,7 +59,9 @@ export interface LeaveInput {
 }
 
 export function planLeave(input: LeaveInput): LeavePlan {
+  const servers = input.records.filter(({ role }) => role === "server").map(({ name }) => name);
   return {
+    ...(servers.length === 3 && servers.includes(input.nodeName) && { endsHighAvailability: true }),
     volumes: input.movableVolumes.map(volumeDisplayName),
     canMoveVolumes: otherNodes(input).some(canReceiveVolumes),
     unmanagedPods: input.pods.filter((pod) => isEvictable(pod) && !controllerOf(pod)).map(keyOf),

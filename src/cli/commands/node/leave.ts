@@ -160,7 +160,10 @@ function describeRefusal(blockers: readonly LeaveBlocker[]): string {
   return `the cluster still depends on this node:\n\n${groups.join("\n")}\nTo leave these behind instead, pass --force.`;
 }
 
-function describePlan({ volumes, unmanagedPods, blockers }: LeavePlan, { movesVolumes }: Leaving): string {
+function describePlan(
+  { volumes, unmanagedPods, blockers, endsHighAvailability }: LeavePlan,
+  { movesVolumes }: Leaving,
+): string {
   const section = (title: string, lines: readonly string[]) =>
     lines.length > 0 ? `${title}:\n${indented(lines)}` : "";
   return (
@@ -169,7 +172,8 @@ function describePlan({ volumes, unmanagedPods, blockers }: LeavePlan, { movesVo
     section(
       "Left behind",
       blockers.map(({ what }) => what),
-    )
+    ) +
+    (endsHighAvailability ? "With only two servers left, the cluster will no longer be highly available.\n" : "")
   );
 }
 
