@@ -1,9 +1,11 @@
 /** Checks that this node can connect to the other nodes. */
+import { lookup } from "node:dns/promises";
 import { kubeletEndpointOf } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { type CheckOutcome, outcomesOrPassed, tryConnect } from "#app/checks/index.ts";
 import type { DialRoute } from "#cluster/reverse-tunnel/index.ts";
-import { joinHostPort } from "#lib/base/index.ts";
+import { joinHostPort, raceTimeout } from "#lib/base/index.ts";
+import { systemClock } from "#lib/base/io.ts";
 
 export interface Endpoint {
   /** The node name. */
@@ -37,6 +39,10 @@ export async function checkEndpoints(endpoints: readonly Endpoint[]): Promise<re
             remedy: `Start the agent on ${node}, or open TCP port ${port} in its firewall.`,
           },
         ];
+      if (via === undefined && !(await resolves(address))) {
+        const remedy = `Use the IP address of ${node}, or add its name to DNS or /etc/hosts.`;
+        return [{ code: "PeerUnreachable", detail: `the name ${address} does not resolve`, remedy }];
+      }
       return [
         {
           code: "PeerUnreachable",
@@ -52,5 +58,15 @@ export async function checkEndpoints(endpoints: readonly Endpoint[]): Promise<re
     `reaches ${nodeCount(new Set(endpoints.map(({ name }) => name)).size)} at ${ports}`,
   );
 }
+
+/** An IP address resolves to itself. */
+const resolves = (host: string): Promise<boolean> =>
+  raceTimeout(systemClock, answerWithinMs, {
+    result: lookup(host).then(
+      () => true,
+      () => false,
+    ),
+    late: false,
+  });
 
 const nodeCount = (count: number): string => (count === 1 ? "1 node" : `${count} nodes`);
