@@ -11,6 +11,11 @@ test("returns the commands that have no placeholder", () => {
   ]);
 });
 
+test("acknowledges a rewind", () => {
+  const remedy = 'Acknowledge it with "agent annotate pvc data local.kubun.dev/rewinds-".';
+  expect(remedyCommandsOf({ ...problem, remedy })).toEqual([["annotate", "pvc", "data", "local.kubun.dev/rewinds-"]]);
+});
+
 test.each(["reset", "up", "recover", "leave", "install", "uninstall"])(
   "rejects agent %s, which would act on the host's own node",
   (name) => {

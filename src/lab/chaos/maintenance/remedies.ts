@@ -6,6 +6,7 @@ import type { ReportedProblem } from "./fleet.ts";
  * belong to a real node on the host.
  */
 const clusterCommands = new Set([
+  "annotate",
   "backup",
   "certs",
   "delete",
