@@ -2,6 +2,7 @@
 import { beforeEach, describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import {
+  formerDirectoriesOf,
   localVolumeAnnotations,
   localVolumeInventories,
   replicatedVolumesFeature,
@@ -197,6 +198,8 @@ describe("the standby's copy of a volume that was restored while its files were 
   const promoteLine = "POST nodes/m2/proxy/replication/promote";
   const newerFilesOf = async () =>
     (await api.get(volumes, "data")).metadata.annotations![localVolumeAnnotations.newerFiles];
+  const withoutCopyOn = (nodeName: string) => (line: string) =>
+    line.startsWith(`GET nodes/${nodeName}/proxy`) && Response.json({ isReceiving: false, hasPoolFailed: false });
   const restore = (nodeName: string, to: string) =>
     api.patch(volumes, "data", {
       metadata: {
@@ -209,7 +212,10 @@ describe("the standby's copy of a volume that was restored while its files were 
     for (const each of ["m1", "m2"]) await api.patch(nodes, each, readiness(false));
     await restore("m3", to);
     const lines: string[] = [];
-    const controller = await start({ phase: "Waiting", standby: "m2" }, (line) => void lines.push(line));
+    const controller = await start({ phase: "Waiting", standby: "m2" }, (line) => {
+      lines.push(line);
+      return withoutCopyOn("m3")(line);
+    });
     await controller.reconcile(name);
     expect((await statusOf()).message).toContain("cannot keep the copy");
 
@@ -244,6 +250,24 @@ describe("the standby's copy of a volume that was restored while its files were 
     await controller.reconcile(name);
     expect(await newerFilesOf()).toEndWith("m2/replicated.data.01234567");
     expect((await statusOf()).uncheckedStandbys).toBeUndefined();
+  });
+
+  test("is found on another node if a cluster restore has brought back an old status", async () => {
+    await restore("m1", restored);
+    const controller = await start({ phase: "Current", standby: "m2" }, withoutCopyOn("m2"));
+    for (let step = 0; step < 2; step++) await controller.reconcile(name);
+    expect(await newerFilesOf()).toEndWith("m3/replicated.data.01234567");
+  });
+
+  test("delays the deletion of the VolumeReplication", async () => {
+    const controller = await start(undefined, withoutCopyOn("m3"));
+    await api.client.delete(volumeReplications, { name });
+    for (let step = 0; step < 2; step++) await controller.reconcile(name);
+    await api.patch(nodes, "m2", readiness(false));
+    await restore("m1", restored);
+    await api.client.delete(volumeReplications, { name });
+    await controller.reconcile(name);
+    expect((await statusOf()).uncheckedStandbys).toEqual(["m2"]);
   });
 
   test("is looked for only once, so that a standby that fails much later causes no alarm", async () => {
@@ -351,9 +375,13 @@ describe("a manual failover", () => {
     await api.add(pods, podOf("logger", ["log", "new"]));
     const snapshots = [directory, "replicated.log"].map((each) => ({ directory: each, generation }));
     const state = { ...current, copy: { ...current.copy, snapshots } };
-    await (await promote((line) => line.endsWith("/stop-transfer") && Response.json(state))).reconcile(name);
+    const controller = await promote((line) => line.endsWith("/stop-transfer") && Response.json(state));
+    await controller.reconcile(name);
     expect(localVolumeLocation(await api.get(volumes, "data"))).toStartWith("m2/");
     expect(await statusOf()).toMatchObject({ phase: "Waiting", standby: "m2" });
+
+    for (let step = 0; step < 2; step++) await controller.reconcile(name);
+    expect(formerDirectoriesOf(await api.get(volumes, "data"), "newerFiles")).toEqual([`m1/${directory}`]);
   });
 
   test.each(["stop-transfer", "promote"])("that fails at %s still says why after the next cycle", async (action) => {

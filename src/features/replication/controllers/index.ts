@@ -196,7 +196,7 @@ const volumeReplicationController: ControllerDescriptor = {
         }
 
         const isDeleted = replication?.metadata.deletionTimestamp !== undefined;
-        if (replication === undefined || isEmpty || (isDeleted && isResponding(primary))) {
+        if (replication === undefined || isEmpty || (isDeleted && isResponding(primary) && unchecked.size === 0)) {
           forget(name);
           if (isDeleted) await removeFinalizer(client, volumeReplications, replication, finalizer);
           else if (replication) await deleteObject(client, volumeReplications, replication);

@@ -3,7 +3,13 @@
  * copy may be the only one with the latest writes, and the standby would delete it as unused.
  */
 import { resourceReferences } from "#api/client/index.ts";
-import { formerDirectoriesOf, formerDirectoryAnnotationsOf, newVolumeDirectoryName, storageBytes } from "#api/index.ts";
+import {
+  formerDirectoriesOf,
+  formerDirectoryAnnotationsOf,
+  newVolumeDirectoryName,
+  storageBytes,
+  supportsReplicatedVolumes,
+} from "#api/index.ts";
 import { callKubelet } from "#api/kubelet/index.ts";
 import type { PersistentVolume } from "#api/types/core.v1.ts";
 import { standbyRoutes, standbysOf, type VolumeReplication } from "../api/index.ts";
@@ -28,7 +34,7 @@ export async function keepNewerCopies(
   const all = replication ? lostDirectoriesOn(replication, volumes) : [];
   const lost = all.filter(({ directory }) => !replication!.status?.checkedDirectories?.includes(directory));
   const unchecked = new Map<string, string>();
-  for (const standby of lost.length === 0 ? [] : standbysOf(replication!).filter((each) => context.nodes.get(each))) {
+  for (const standby of lost.length === 0 ? [] : nodesToCheck(context, replication!)) {
     try {
       if (!isResponding(context.nodes.get(standby))) throw new Error("the node does not respond");
       await setNewerCopiesAside(context, replication!, { standby, lost });
@@ -43,6 +49,17 @@ export async function keepNewerCopies(
     checkedDirectories: checked.length > 0 ? checked.map(({ directory }) => directory) : undefined,
   };
   return { unchecked, progress };
+}
+
+/** After a cluster restore, the status is as old as the backup, so the copy may be on a node that it does not name. */
+function nodesToCheck({ nodes }: Context, replication: VolumeReplication): readonly string[] {
+  const standbys = standbysOf(replication).filter((each) => nodes.get(each));
+  if (standbysOf(replication).length === 0 || replication.status?.uncheckedStandbys) return standbys;
+  const others = [...nodes.list()]
+    .filter((node) => isResponding(node) && supportsReplicatedVolumes(node))
+    .map(({ metadata }) => metadata.name)
+    .filter((name) => name !== replication.spec.nodeName);
+  return [...new Set([...standbys, ...others])];
 }
 
 /** Turns the copies of those files into directories, which their volumes then list as newer files. Idempotent. */

@@ -92,8 +92,14 @@ export class Promoter {
     const { volumes } = this.#promotion;
     const message = refusal && `the failover was canceled: ${refusal}`;
     // The copy has become the volumes themselves. `formerStandby` is set if the node has copies of other volumes.
-    const standby = this.#replication.status!.formerStandby;
-    const spent = refusal === undefined && { standby, formerStandby: undefined, copyTime: undefined };
+    const { formerStandby: standby, checkedDirectories: checked = [] } = this.#replication.status!;
+    const checkedDirectories = [...checked, ...volumes.map(({ sourceDirectory }) => sourceDirectory)];
+    const spent = refusal === undefined && {
+      standby,
+      checkedDirectories,
+      formerStandby: undefined,
+      copyTime: undefined,
+    };
     await this.#writeStatus({ phase: "Waiting", promotion: undefined, message, promotionError: message, ...spent });
     // Only that write proves that no other leader has committed the failover meanwhile.
     if (refusal !== undefined) await this.#discardDirectories(volumes);
