@@ -1,6 +1,12 @@
 import { beforeEach, describe, expect, test } from "bun:test";
 import { createClient, resourceReferences } from "#api/client/index.ts";
-import { type KubeObject, localVolumeAnnotations, localVolumeInventories, localVolumeNodeOf } from "#api/index.ts";
+import {
+  type KubeObject,
+  localVolumeAnnotations,
+  localVolumeInventories,
+  localVolumeNodeOf,
+  volumeNodeAffinityFor,
+} from "#api/index.ts";
 import { restoredByAnnotation } from "#api/kubun/index.ts";
 import type { RuleContext } from "#api/problems/index.ts";
 import type { ChooseNodeForVolumes } from "#control/controllers/controller.ts";
@@ -389,6 +395,18 @@ describe("a volume restore", () => {
     expect(await dataLocation()).toBe(exists ? "m1/replicated.data" : `m1/replicated.data.${unique}`);
     const newerFiles = (await api.get(volumes, "data")).metadata.annotations![localVolumeAnnotations.newerFiles];
     expect(newerFiles).toBe(exists ? undefined : "m1/replicated.data");
+  });
+
+  test("of missing files asks only its own node about replicated directories", async () => {
+    const annotations = { [localVolumeAnnotations.directory]: "replicated.other" };
+    await api.add(
+      volumes,
+      volumeOf("other", { metadata: { annotations }, spec: { nodeAffinity: volumeNodeAffinityFor("m2") } }),
+    );
+    const both = ["data", "other"].map((name) => ({ source: name, volumeName: name }));
+    const { step, kubelet } = await start({ volumes: both, policy: "Missing" });
+    expect(await step()).toMatchObject({ phase: "Restoring", node: "m1" });
+    expect(kubelet.jobs).toEqual([]);
   });
 
   test("moves the volume off a NotReady node, and force-deletes the pods there", async () => {

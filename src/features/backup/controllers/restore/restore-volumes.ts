@@ -74,7 +74,7 @@ export class VolumeRestore {
     if (spec.policy === "Missing" && ownNode !== undefined) {
       if (!isNodeReady(ownNode)) return { phase: "Pending", message: `waiting for the node ${own}` };
       const directories = await Array.fromAsync(destinations, async ({ volume }) =>
-        (await this.#keepsDirectory(volume))
+        localVolumeNodeOf(volume) !== own || (await this.#keepsDirectory(volume))
           ? localDirectoryOf(volume)
           : newVolumeDirectoryName(volume, metadata.uid.slice(0, 8)),
       );
