@@ -164,6 +164,14 @@ describe("up", () => {
     expect(project.warnings).toEqual([]);
   });
 
+  test("advises deleting a claim with the wrong class if it has no volume yet", async () => {
+    const project = new Project();
+    project.dataSettings = { storageClass: "typo" };
+    await project.up({ db }, { services: [], prepared: ["db"] });
+    project.dataSettings = { storageClass: "replicated" };
+    await expect(project.up({ db })).rejects.toThrow("agent delete pvc data");
+  });
+
   test("deletes an old network only when no pod needs it", async () => {
     const project = await deploy({ app: withFiles });
     const old = await project.objects(/^NetworkPolicy.*back/);

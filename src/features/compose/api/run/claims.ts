@@ -51,12 +51,16 @@ export async function findClassChanges(
     if (live === undefined || wanted === undefined || wanted === live.spec.storageClassName) continue;
     const { name } = live.metadata;
     const fact = `the volume ${name} has the class ${live.spec.storageClassName}, which cannot change to ${wanted}`;
+    if (!live.spec.volumeName) {
+      errors.push(`${fact}; it has no files yet, so run "agent delete pvc ${name} -n ${handle.namespace}" first`);
+      continue;
+    }
     if (wanted !== replicatedClassName) {
       errors.push(`${fact}; use a volume with another name, and copy the files`);
       continue;
     }
     const command = `"agent volume move ${name} -n ${handle.namespace} --replicate"`;
-    const isConverted = await isReplicated(handle, live);
+    const isConverted = await isReplicated(handle, live.spec.volumeName);
     if (isConverted === undefined) handle.warn(`${fact}; it is replicated only if an administrator has run ${command}`);
     else if (!isConverted) errors.push(`${fact}; to replicate it, run ${command} first`);
   }
@@ -64,8 +68,7 @@ export async function findClassChanges(
 }
 
 /** Returns undefined if the caller may not read PersistentVolumes. */
-async function isReplicated({ client }: ProjectHandle, { spec: { volumeName } }: Claim): Promise<boolean | undefined> {
-  if (!volumeName) return false;
+async function isReplicated({ client }: ProjectHandle, volumeName: string): Promise<boolean | undefined> {
   try {
     return isReplicatedVolume(await client.get(resourceReferences.persistentVolumes, { name: volumeName }));
   } catch (error) {
