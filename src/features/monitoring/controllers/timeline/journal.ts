@@ -84,10 +84,6 @@ export class Journal {
     else this.#append(subject, entry);
   }
 
-  isOngoing({ id, object }: Problem): boolean {
-    return this.#about(id, object.namespace).some(({ entry }) => entry.type === "problem" && !entry.endTime);
-  }
-
   /** Opens, updates and ends problems. `problems` must have the most severe first. */
   observe(problems: readonly Problem[], observation: ProblemObservation): void {
     const { nowMs, isUnknown } = observation;

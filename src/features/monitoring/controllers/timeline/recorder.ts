@@ -73,6 +73,8 @@ export class TimelineRecorder {
   #nodes: TimelineState["nodes"];
   /** What happened before this was the previous leader's to record, and may have been discarded since. */
   readonly #takeoverMs: number;
+  /** Whether a viewer could find each namespaced problem of the last scan, by ID. */
+  #viewable: ReadonlyMap<string, boolean> = new Map();
   #scannedMs: number;
   /** The Jobs that have failed since the last scan, which may not see them any more. */
   #failedJobs: Job[] = [];
@@ -122,7 +124,8 @@ export class TimelineRecorder {
       const cutoffMs = this.#retention.cutoffMs(scan.timeMs, this.#journal.oldestEndMs);
       this.#journal.prune(cutoffMs);
       this.#recordNodes(scan, await this.#findLastSeenTimes(scan), cutoffMs);
-      this.#recordProblems(scan, await this.#findViewable(scan));
+      await this.#updateViewable(scan);
+      this.#recordProblems(scan);
       this.#scannedMs = scan.timeMs;
       await this.#endAbandonedReleases();
     }
@@ -285,15 +288,18 @@ export class TimelineRecorder {
     this.#nodes = new Map([...present, ...removed.slice(0, removedNodesMax)]);
   }
 
-  /** Returns the IDs of the problems that a namespace's viewer could find. Only a new entry needs them. */
-  async #findViewable({ state, problems, timeMs: nowMs }: ProblemScan): Promise<readonly string[]> {
+  /** Finds out which problems a namespace's viewer could find. This is a second scan, so only a new problem causes it. */
+  async #updateViewable({ state, problems, timeMs: nowMs }: ProblemScan): Promise<void> {
     const { catalog, world } = this.#options;
-    if (problems.every((each) => each.object.namespace === undefined || this.#journal.isOngoing(each))) return [];
-    const found = await findInSlices(world.clock, catalog.findInSteps(viewerStateOf(catalog, state), { nowMs }));
-    return found.problems.map(({ id }) => id);
+    const ids = problems.flatMap(({ id, object }) => (object.namespace === undefined ? [] : id));
+    const steps = ids.every((id) => this.#viewable.has(id))
+      ? undefined
+      : catalog.findInSteps(viewerStateOf(catalog, state), { nowMs });
+    const found = steps && new Set((await findInSlices(world.clock, steps)).problems.map(({ id }) => id));
+    this.#viewable = new Map(ids.map((id) => [id, found?.has(id) ?? this.#viewable.get(id)!]));
   }
 
-  #recordProblems({ state, problems, unread, timeMs: nowMs }: ProblemScan, viewableIds: readonly string[]): void {
+  #recordProblems({ state, problems, unread, timeMs: nowMs }: ProblemScan): void {
     const { catalog } = this.#options;
     const jobs = this.#failedJobs.splice(0);
     const claims = this.#rewoundClaims.splice(0);
@@ -306,14 +312,14 @@ export class TimelineRecorder {
     // A namespace may have been replaced since the scan.
     const isCurrent = ({ object: { namespace = "" } }: Problem) =>
       (parseTime(this.#namespaces.get(namespace)?.metadata.creationTimestamp) ?? 0) <= nowMs;
-    const viewable = new Set([...viewableIds, ...brief.map(({ id }) => id)]);
     this.#journal.observe([...problems, ...brief].filter(isCurrent), {
       nowMs,
       earliestMs: this.#scannedMs - detectionMsMax,
       isUnknown: ({ code, object }) =>
         unread.length > 0 ||
         (object.kind === "Node" && downNodes.has(object.name) && !nodeDownCodes.some((each) => each === code)),
-      isRestricted: ({ id, object }) => object.namespace === undefined || !viewable.has(id),
+      isRestricted: ({ id, object }) =>
+        object.namespace === undefined || !(this.#viewable.get(id) || brief.some((each) => each.id === id)),
     });
   }
 }
