@@ -1,6 +1,6 @@
 import { expect, mock, test } from "bun:test";
 import { unreachableTaint } from "#api/index.ts";
-import type { Node, Service } from "#api/types/core.v1.ts";
+import type { Node, NodeSystemInfo, Service } from "#api/types/core.v1.ts";
 import type { EndpointConditions, EndpointSlice } from "#api/types/discovery.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { MemoryInformer } from "#test/netns/memory-informer.ts";
@@ -9,10 +9,10 @@ import { liveMeta } from "#test/support/live-objects.ts";
 import type { Dataplane } from "./dataplane.ts";
 import { createProxy } from "./proxy.ts";
 
-const nodeWith = (status: "True" | "Unknown", effect?: "NoSchedule" | "NoExecute"): Node => ({
+const nodeWith = (status: "True" | "Unknown", effect?: "NoSchedule" | "NoExecute", bootID = "first"): Node => ({
   metadata: liveMeta({ name: "far" }),
   spec: { taints: effect ? [{ key: unreachableTaint, effect }] : [] },
-  status: { conditions: [{ type: "Ready", status }] },
+  status: { conditions: [{ type: "Ready", status }], nodeInfo: { bootID } as NodeSystemInfo },
 });
 
 const sliceOf = (name: string, conditions?: EndpointConditions, suffix?: string) =>
@@ -29,6 +29,8 @@ type Step = (informers: { nodes: MemoryInformer<Node>; slices: MemoryInformer<En
 const steps = {
   "node unready": ({ nodes }) => nodes.put(nodeWith("Unknown", "NoSchedule")),
   "node lost": ({ nodes }) => nodes.put(nodeWith("Unknown", "NoExecute")),
+  "node ready": ({ nodes }) => nodes.put(nodeWith("True")),
+  "node rebooted": ({ nodes }) => nodes.put(nodeWith("True", undefined, "second")),
   "node deleted": ({ nodes }) => nodes.delete(nodeWith("True")),
   "pod unready": ({ slices }) => slices.put(sliceOf("redis", notReady)),
   "pod evicted": ({ slices }) => slices.put(sliceOf("redis", { ...notReady, terminating: true })),
@@ -73,6 +75,9 @@ test.each<[readonly (keyof typeof steps)[], boolean]>([
   [["pod evicted", "node lost"], true],
   [["node unready", "pod removed"], true],
   [["node deleted", "pod removed"], true],
+  [["node rebooted"], true],
+  [["node unready", "pod unready", "node rebooted"], true],
+  [["node unready", "pod unready", "node ready"], false],
   [["pod removed"], false],
   [["node unready", "pod evicted"], false],
   [["node lost", "pod unready"], false],

@@ -1,7 +1,7 @@
 /**
- * Resets the TCP connections to pods that the cluster has given up along with their node. A machine without power closes
- * no connection, so a client that only waits for data, as in Redis's `BLPOP`, would never reconnect. kube-proxy leaves
- * these connections open.
+ * Resets the TCP connections to pods that the cluster has given up along with their node, or whose node has
+ * rebooted. A machine without power closes no connection, so a client that only waits for data, as in Redis's `BLPOP`,
+ * would never reconnect. kube-proxy leaves these connections open.
  */
 import { isNodeReady, nodeDownTaints } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
@@ -29,6 +29,8 @@ export class LostEndpoints {
   readonly #options: LostEndpointsOptions;
   /** The node names of endpoints that may be lost, by Service key and address. */
   readonly #suspects = new Map<string, Map<string, string>>();
+  /** The endpoints on nodes that have rebooted, whose connections are gone even if their pods are back. */
+  #rebooted: { readonly serviceKey: string; readonly address: string | undefined }[] = [];
   #cancel: Cancel | undefined;
 
   constructor(options: LostEndpointsOptions) {
@@ -43,9 +45,15 @@ export class LostEndpoints {
     }
   }
 
+  observeReboot(nodeName: string, serviceKey: string, { endpoints }: EndpointSlice): void {
+    for (const { addresses } of endpoints?.filter((each) => each.nodeName === nodeName) ?? [])
+      this.#rebooted.push({ serviceKey, address: canonicalIp(addresses[0]!) });
+  }
+
   /** Call this after the rules have been applied, because the clients' segments must not reach a lost endpoint again. */
   resetSoon(): void {
-    if (this.#suspects.size > 0) this.#cancel ??= this.#options.world.clock.after(delayMs, () => this.#reset());
+    if (this.#suspects.size > 0 || this.#rebooted.length > 0)
+      this.#cancel ??= this.#options.world.clock.after(delayMs, () => this.#reset());
   }
 
   stop(): void {
@@ -57,6 +65,7 @@ export class LostEndpoints {
     try {
       this.#resetConnections();
       this.#suspects.clear();
+      this.#rebooted = [];
       this.problem = undefined;
     } catch (error) {
       this.problem = `failed to reset the connections to pods on a lost node: ${errorMessage(error)}`;
@@ -66,13 +75,14 @@ export class LostEndpoints {
 
   #resetConnections(): void {
     const { world, nodeOf, slicesOf, tables } = this.#options;
-    const lost = [...this.#suspects].flatMap(([serviceKey, suspects]) => {
+    const givenUp = [...this.#suspects].flatMap(([serviceKey, suspects]) => {
       const listed = slicesOf(serviceKey).flatMap(({ endpoints }) => endpoints ?? []);
       const byAddress = Map.groupBy(listed, ({ addresses }) => addresses[0]);
       return [...suspects]
         .filter(([address, nodeName]) => isGivenUp(byAddress.get(address) ?? [], nodeOf(nodeName)))
         .map(([address]) => ({ serviceKey, address: canonicalIp(address) }));
     });
+    const lost = [...givenUp, ...this.#rebooted];
     if (lost.length === 0) return;
 
     // Anyone can list another namespace's pod in a slice, so only connections through the slice's own Service count.
@@ -92,6 +102,11 @@ export class LostEndpoints {
 export const isNodeLost = (node: Node | undefined): boolean =>
   node === undefined ||
   (node.spec?.taints ?? []).some(({ key, effect }) => effect === "NoExecute" && nodeDownTaints.has(key));
+
+export function hasRebooted(old: Node, { status }: Node): boolean {
+  const before = old.status?.nodeInfo?.bootID;
+  return Boolean(before && status?.nodeInfo?.bootID && before !== status.nodeInfo.bootID);
+}
 
 /**
  * A pod that merely is not ready keeps its connections, because it may be pinned to a node that returns. So does a pod

@@ -19,7 +19,7 @@ import type { ConnectionMeter } from "./connection-meter.ts";
 import type { Dataplane } from "./dataplane.ts";
 import { healthCheckOf, type HealthCheckServer } from "./health-check.ts";
 import { HostListeners, type ListHostListeners } from "./host-listeners.ts";
-import { isNodeLost, LostEndpoints } from "./lost-endpoints.ts";
+import { hasRebooted, isNodeLost, LostEndpoints } from "./lost-endpoints.ts";
 import { ProxyMetrics } from "./metrics.ts";
 import { estimateRuleCount, planService } from "./plan.ts";
 import { RuleBudget } from "./rule-budget.ts";
@@ -260,12 +260,21 @@ class ServiceProxy implements Proxy {
     this.#markDirty([keyOf(change.object)]);
   }
 
+  #onReboot({ metadata: { name } }: Node): void {
+    for (const slice of this.#slicesOn(new Set([name]))) {
+      for (const key of serviceKeysOfSlice(slice)) this.#lostEndpoints?.observeReboot(name, key, slice);
+      this.#replanServiceOf(slice);
+    }
+  }
+
   #onNode(change: InformerChange<Node>): void {
     if (change.type === "updated" && isNodeLost(change.object) && !isNodeLost(change.old)) {
       for (const slice of this.#slicesOn(new Set([change.object.metadata.name]))) this.#replanServiceOf(slice);
     }
     const pathsOf = ({ metadata }: Node) => metadata.annotations?.[serverPathsAnnotation];
     const isOwn = change.type === "updated" && change.object.metadata.name === this.#options.nodeName;
+    // This node's own connections are all newer than its reboot.
+    if (change.type === "updated" && !isOwn && hasRebooted(change.old, change.object)) this.#onReboot(change.object);
     if (isOwn && pathsOf(change.old) !== pathsOf(change.object)) this.#markDirty([kubernetesServiceKey]);
     const usedOf = ({ metadata, status }: Node) => [metadata.labels?.[zoneLabel], status?.addresses];
     if (change.type === "updated" && equalJson(usedOf(change.old), usedOf(change.object))) return;
