@@ -9,7 +9,8 @@ test.skipIf(cannotRun(skipReason, noSystemd))(
   "a waiting client is disconnected when its pod's machine returns from a power cut",
   async () => {
     await using cluster = new SystemdCluster(2);
-    const [client, server] = [cluster.machines[0]!, cluster.machines[1]!];
+    const client = cluster.machines[0]!;
+    const server = cluster.machines[1]!;
     for (const machine of cluster.machines) await cluster.install(machine);
     const metadata = { name: "silent", labels: { app: "silent" } };
     const command = ["nc", "-ll", "-p", "6379", "-e", "sh", "-c", "touch /connected; sleep 1000"];
