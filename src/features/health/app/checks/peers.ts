@@ -1,11 +1,10 @@
 /** Checks that this node can connect to the other nodes. */
-import { lookup } from "node:dns/promises";
 import { kubeletEndpointOf } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { type CheckOutcome, outcomesOrPassed, tryConnect } from "#app/checks/index.ts";
 import type { DialRoute } from "#cluster/reverse-tunnel/index.ts";
 import { joinHostPort, raceTimeout } from "#lib/base/index.ts";
-import { systemClock } from "#lib/base/io.ts";
+import { lookupAddresses, systemClock } from "#lib/base/io.ts";
 
 export interface Endpoint {
   /** The node name. */
@@ -62,7 +61,7 @@ export async function checkEndpoints(endpoints: readonly Endpoint[]): Promise<re
 /** An IP address resolves to itself. */
 const resolves = (host: string): Promise<boolean> =>
   raceTimeout(systemClock, answerWithinMs, {
-    result: lookup(host).then(
+    result: lookupAddresses(host).then(
       () => true,
       () => false,
     ),
