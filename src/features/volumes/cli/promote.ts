@@ -55,9 +55,8 @@ export async function planPromotion(io: Io, argument: string, options: Promotion
 
   const claims = members.map(({ spec }) => spec.claimRef!.name!);
   const data = { namespace, claims, node: standby, copyTime: copy.copyTime };
-  const isPrimaryReady = isNodeReady(await undefinedIfNotFound(client.get(nodes, { name: nodeName })));
   const alternative =
-    isPrimaryReady && found.state === "Present"
+    found.state === "Present"
       ? `${nodeName} is ready, so "agent volume move ${claimName} -n ${namespace}" would lose no writes.\n`
       : "";
   const text = `The pods of ${claims.join(", ")} will restart on ${standby}, without what they wrote after ${copy.copyTime}. The files on ${nodeName} will be kept.\n${alternative}`;
