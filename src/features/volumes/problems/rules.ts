@@ -58,10 +58,10 @@ export function* localVolumeProblems(state: VolumeState, context: RuleContext): 
       yield { code: "VolumeMissing", ...common, parameters: { node, claim, directory: each.directory, usedSince } };
     }
   }
+  const downNodes = new Set(state.nodes?.filter((node) => !isNodeReady(node)).map(({ metadata }) => metadata.name));
   for (const directory of unknown.filter(({ isSetAside }) => !isSetAside)) {
     // A node that is down has only its old inventory, and the rewind already says where the files are.
-    const node = state.nodes?.find(({ metadata }) => metadata.name === directory.nodeName);
-    if (directory.hasNewerFiles && node && !isNodeReady(node)) continue;
+    if (directory.hasNewerFiles && downNodes.has(directory.nodeName)) continue;
     const location = directoryIdOf(directory);
     const common = {
       object: { kind: "Node", name: directory.nodeName },
