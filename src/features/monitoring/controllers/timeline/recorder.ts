@@ -292,11 +292,13 @@ export class TimelineRecorder {
   async #updateViewable({ state, problems, timeMs: nowMs }: ProblemScan): Promise<void> {
     const { catalog, world } = this.#options;
     const ids = problems.flatMap(({ id, object }) => (object.namespace === undefined ? [] : id));
-    const steps = ids.every((id) => this.#viewable.has(id))
-      ? undefined
-      : catalog.findInSteps(viewerStateOf(catalog, state), { nowMs });
-    const found = steps && new Set((await findInSlices(world.clock, steps)).problems.map(({ id }) => id));
-    this.#viewable = new Map(ids.map((id) => [id, found?.has(id) ?? this.#viewable.get(id)!]));
+    if (ids.every((id) => this.#viewable.has(id))) {
+      this.#viewable = new Map(ids.map((id) => [id, this.#viewable.get(id)!]));
+      return;
+    }
+    const found = await findInSlices(world.clock, catalog.findInSteps(viewerStateOf(catalog, state), { nowMs }));
+    const foundIds = new Set(found.problems.map(({ id }) => id));
+    this.#viewable = new Map(ids.map((id) => [id, foundIds.has(id)]));
   }
 
   #recordProblems({ state, problems, unread, timeMs: nowMs }: ProblemScan): void {
