@@ -259,6 +259,21 @@ describe("the standby's copy of a volume that was restored while its files were 
     expect(await newerFilesOf()).toEndWith("m3/replicated.data.01234567");
   });
 
+  test("is found on a node that the old status does not name, even if that node returns later", async () => {
+    await api.patch(nodes, "m3", readiness(false));
+    await restore("m1", restored);
+    const controller = await start({ phase: "Current", standby: "m2" }, withoutCopyOn("m2"));
+    await until(async () => {
+      await controller.reconcile(name);
+      return (await statusOf()).phase !== "Current";
+    });
+    expect((await statusOf()).uncheckedStandbys).toEqual(["m3"]);
+
+    await api.patch(nodes, "m3", readiness(true));
+    await controller.reconcile(name);
+    expect(await newerFilesOf()).toEndWith("m3/replicated.data.01234567");
+  });
+
   test("delays the deletion of the VolumeReplication", async () => {
     const controller = await start(undefined, withoutCopyOn("m3"));
     await api.client.delete(volumeReplications, { name });

@@ -56,7 +56,7 @@ function nodesToCheck({ nodes }: Context, replication: VolumeReplication): reado
   const standbys = standbysOf(replication).filter((each) => nodes.get(each));
   if (standbysOf(replication).length === 0 || replication.status?.uncheckedStandbys) return standbys;
   const others = [...nodes.list()]
-    .filter((node) => isResponding(node) && supportsReplicatedVolumes(node))
+    .filter(supportsReplicatedVolumes)
     .map(({ metadata }) => metadata.name)
     .filter((name) => name !== replication.spec.nodeName);
   return [...new Set([...standbys, ...others])];

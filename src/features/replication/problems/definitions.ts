@@ -25,7 +25,8 @@ export const replicationProblemDefinitions = {
   StandbyCopyNotSetAside: {
     severity: "warning",
     dependsOn: nodeDownCodes,
-    what: "The volume was restored. Its former standby may have newer files, which could not be set aside yet.",
-    remedy: "Fix the cause given in the message, for example by starting the standby node. kubun retries by itself.",
+    what: "The volume was restored. A former standby may have newer files, which could not be set aside yet.",
+    remedy:
+      "Fix the cause given in the message, and kubun retries. If the node is down, start it, or remove it for good.",
   },
 } satisfies Record<string, ProblemDefinition>;

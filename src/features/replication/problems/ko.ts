@@ -19,6 +19,6 @@ export const replicationProblemsKorean: Readonly<Record<keyof typeof replication
   },
   StandbyCopyNotSetAside: {
     what: "볼륨이 복원되었습니다. 이전 대기 노드에 더 새로운 파일이 있을 수 있지만, 아직 따로 보관하지 못했습니다.",
-    remedy: "대기 노드를 시작하는 등, 메시지에 나온 원인을 해결하세요. kubun이 자동으로 다시 시도합니다.",
+    remedy: "메시지에 나온 원인을 해결하면 kubun이 다시 시도합니다. 노드가 중단되었다면 시작하거나 완전히 제거하세요.",
   },
 };
