@@ -324,6 +324,22 @@ describe("a volume move", () => {
     expect(await step()).toMatchObject({ phase: next, message });
   });
 
+  test.each([
+    ["Copying", "m1"],
+    ["Copying", "m2"],
+    ["Switching", "m1"],
+  ] as const)("in %s is undone if %s stays down, even if its pod never stops", async (phase, nodeName) => {
+    const { controller, step } = await start(inPhase(phase));
+    if (phase === "Switching") await step();
+    await api.patch(nodes, nodeName, readiness(false));
+    const message = `the node ${nodeName} is not ready`;
+    expect(await step()).toMatchObject({ phase, message });
+    await controller.world.advance(30_000);
+    await step();
+    expect(await step()).toMatchObject({ phase: "Failed", message });
+    expect(await volumeState()).toBe("m1/data");
+  });
+
   test("counts only consecutive errors", async () => {
     const { controller, step } = await start({ ...inPhase("Copying"), completedPasses: 0 });
     const loseAddress = () => api.patch(nodes, "m1", { status: { addresses: null } });

@@ -101,6 +101,7 @@ export class VolumeMover {
   async copy(): Promise<VolumeMoveStatus> {
     const { completedPasses = 0 } = this.#status;
     const volumes = await this.#volumes();
+    await this.#checkNodes();
     if (completedPasses < livePasses) {
       return (await this.#transfer(volumes, completedPasses + 1))
         ? { ...this.#status, completedPasses: completedPasses + 1 }
@@ -116,6 +117,7 @@ export class VolumeMover {
   async switchOver(): Promise<VolumeMoveStatus> {
     const { targetNodeName, volumes: planned = [] } = this.#status;
     const volumes = await this.#volumes();
+    await this.#checkNodes();
     const annotations = { [localVolumeAnnotations.moving]: this.#move.metadata.name };
     for (const [index, volume] of volumes.entries()) {
       if (localDirectoryOf(volume) === planned[index]!.targetDirectory) continue;
@@ -167,6 +169,14 @@ export class VolumeMover {
     for (const { name, targetDirectory } of volumes)
       await this.#removeDirectory(name, targetNodeName!, targetDirectory);
     return { ...this.#status, phase: "Failed", message: this.#move.status?.message };
+  }
+
+  /** Throws if either node is down. Its pods would never stop, and a volume that is being moved cannot fail over. */
+  async #checkNodes(): Promise<void> {
+    for (const name of [this.#move.spec.sourceNodeName, this.#status.targetNodeName!]) {
+      if (!isNodeReady(await undefinedIfNotFound(this.#client.get(nodeResource, { name }))))
+        throw new Error(`the node ${name} is not ready`);
+    }
   }
 
   /** Returns the possible targets of a replicated volume. Throws if there is none. */
