@@ -22,7 +22,8 @@ import { isEvictable } from "./drain.ts";
 import { canReceiveVolumes, volumeDisplayName } from "./volume-moves.ts";
 
 const leaveBlockerSchema = v.object({
-  type: v.picklist(["volume", "backup", "image", "worker"]),
+  /** `redundancy` only causes a warning: the cluster keeps the data, but with one copy less. */
+  type: v.picklist(["volume", "backup", "image", "worker", "redundancy"]),
   /** A sentence that names the object. */
   what: v.string(),
   remedy: v.string(),

@@ -99,6 +99,11 @@ transcript("each flag of leave waives only its own blockers, and transient ones 
   await runEach("leave --dry-run", ["", "--force --timeout 10s"], { planLeave: copying });
 });
 
+transcript("leave warns of what will have fewer copies, and needs no flag for that", async () => {
+  const blockers = [{ type: "redundancy", what: "A backup loses a copy.", remedy: "Create another." }];
+  await run("leave --dry-run", { ...leaving, planLeave: { ...free, blockers, endsHighAvailability: true } });
+});
+
 transcript("a failed leave says in which state the node is", async () => {
   reply(leaving);
   const failures = [

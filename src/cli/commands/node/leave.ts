@@ -150,7 +150,7 @@ function checkPreconditions(io: Io, leaving: Leaving): Promise<LeavePlan> {
 }
 
 const isWaived = ({ type }: LeaveBlocker, { movesVolumes, deleteVolumes }: Leaving): boolean =>
-  (type === "volume" && !movesVolumes) || (type === "backup" && deleteVolumes === true);
+  type === "redundancy" || (type === "volume" && !movesVolumes) || (type === "backup" && deleteVolumes === true);
 
 function describeRefusal(blockers: readonly LeaveBlocker[]): string {
   const groups = Array.from(
@@ -166,13 +166,17 @@ function describePlan(
 ): string {
   const section = (title: string, lines: readonly string[]) =>
     lines.length > 0 ? `${title}:\n${indented(lines)}` : "";
+  const { warnings = [], abandoned = [] } = Object.groupBy(blockers, ({ type }) =>
+    type === "redundancy" ? "warnings" : "abandoned",
+  );
   return (
     section(movesVolumes ? "These volumes move to other nodes" : "The cluster loses these volumes", volumes) +
     section("These pods have no controller, and are not recreated", unmanagedPods) +
     section(
       "Left behind",
-      blockers.map(({ what }) => what),
+      abandoned.map(({ what }) => what),
     ) +
+    warnings.map(({ what, remedy }) => `${oneLine(what)} ${remedy}\n`).join("") +
     (endsHighAvailability ? "With only two servers left, the cluster will no longer be highly available.\n" : "")
   );
 }

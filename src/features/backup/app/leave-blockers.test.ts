@@ -30,7 +30,7 @@ const included = (source: string) => ({ rules: [asCreated(newBackupRule({ source
 
 test.each<[string, Partial<BackupLeaveInput>, string[]]>([
   ["the only copy of a backup", backupAt(["node:m1:/mnt/disk"]), ["backup monday"]],
-  ["a backup with another copy", backupAt(["node:m1", "node:m2"]), []],
+  ["a backup with another copy", backupAt(["node:m1", "node:m2"]), ["Backups lose a copy"]],
   [
     "a backup whose other copy is lost",
     backupAt(["node:m1", "node:m2"], { lostCopies: [copy("node:m2")] }),

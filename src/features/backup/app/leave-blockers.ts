@@ -55,11 +55,16 @@ function* hostedBackups(input: BackupLeaveInput): Iterable<LeaveBlocker> {
     const host = repositoryHostOf(target);
     return host !== undefined && !input.nodes.some(({ metadata }) => metadata.name === host.nodeName);
   };
+  let hasSpareCopies = false;
   for (const backup of finishedBackups(input.backups).filter(({ status }) => status!.phase !== "Failed")) {
     const parts = snapshotCopiesByPart(backup).map((copies) =>
       copies.filter((copy) => !isBackupCopyLost(backup, copy) && !isOnFormerNode(copy.location)),
     );
-    if (!parts.some((copies) => copies.length > 0 && copies.every(({ location }) => isHere(location)))) continue;
+    const hosted = parts.filter((copies) => copies.some(({ location }) => isHere(location)));
+    if (!hosted.some((copies) => copies.every(({ location }) => isHere(location)))) {
+      hasSpareCopies ||= hosted.length > 0;
+      continue;
+    }
     const remedy =
       'Create and verify a backup elsewhere, as with "agent backup create --to node:NODE:/DIRECTORY". Then keep the ' +
       'files of the old backups here with --force, or remove them with "agent backup delete".';
@@ -68,6 +73,10 @@ function* hostedBackups(input: BackupLeaveInput): Iterable<LeaveBlocker> {
       what: `This node has the only copy of data in the backup ${backup.metadata.name}.`,
       remedy,
     };
+  }
+  if (hasSpareCopies) {
+    const remedy = 'Run "agent backup create" afterwards.';
+    yield { type: "redundancy", what: "Backups lose a copy that is stored on this node.", remedy };
   }
   for (const { metadata } of input.schedules.filter(({ spec }) => !spec.suspend && isHere(spec.target.location))) {
     const remedy = 'Choose another target with "agent backup schedule".';
