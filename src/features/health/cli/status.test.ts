@@ -20,7 +20,7 @@ test("terminated and terminating pods are not counted as unready", () => {
     pod("done", "Succeeded", false),
     pod("going", "Running", false, { deletionTimestamp: "2026-01-01T00:00:00Z" }),
   ];
-  expect(summarizePods(pods)).toEqual({
+  expect(summarizePods(pods, [])).toEqual({
     running: 3,
     total: 4,
     notReady: [
@@ -28,6 +28,19 @@ test("terminated and terminating pods are not counted as unready", () => {
       { name: "default/new", status: "Pending" },
     ],
   });
+});
+
+test("a pod on a node that does not respond is not counted as running", () => {
+  const nodes = Object.entries({ up: "True", sick: "False", down: "Unknown" }).map(([name, status]) => ({
+    metadata: liveMeta({ name }),
+    status: { conditions: [{ type: "Ready", status }] },
+  }));
+  const pods = nodes.map(({ metadata }) => ({
+    metadata,
+    spec: { nodeName: metadata.name },
+    status: { phase: "Running" },
+  }));
+  expect(summarizePods(pods as never, nodes as never)).toMatchObject({ running: 2, total: 3 });
 });
 
 test("a slow pull is a problem of an application's pod, but not of the pod that a deployment pulls with", () => {

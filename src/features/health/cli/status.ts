@@ -4,7 +4,14 @@
  */
 import { accessSync, constants } from "node:fs";
 import { hostname } from "node:os";
-import { formatHumanDuration, internalAddressOf, isConditionTrue, isReason, podSummary } from "#api/index.ts";
+import {
+  findCondition,
+  formatHumanDuration,
+  internalAddressOf,
+  isConditionTrue,
+  isReason,
+  podSummary,
+} from "#api/index.ts";
 import {
   isSuspended,
   type PodPath,
@@ -256,7 +263,7 @@ async function workerStatus(catalog: ProblemCatalog, dataDirectory: string, file
   const worker = {
     servers,
     reachesApi: known !== undefined,
-    ...(known && { pods: summarizePods(known.pods), ...podNetworkOf(known.node) }),
+    ...(known && { pods: summarizePods(known.pods, [known.node]), ...podNetworkOf(known.node) }),
   };
   return { healthy: worker.reachesApi && node.agent !== undefined && problems.length === 0, node, worker, problems };
 }
@@ -369,7 +376,7 @@ async function clusterStatus(
     ...(awaitingPeering.length > 0 && { awaitingPeering }),
     nodes: summarizeNodes(state.nodes ?? []),
     unread: failures.map(([source]) => source),
-    pods: summarizePods(state.pods ?? []),
+    pods: summarizePods(state.pods ?? [], state.nodes ?? []),
   };
   return { cluster, state, unread };
 }
@@ -401,14 +408,21 @@ function podNetworkOf(node: Node, nodeNames?: ReadonlySet<string>): Pick<NodeSta
   return podNetwork.length > 0 ? { podNetwork } : {};
 }
 
-/** Pods that have ended or are being deleted do not count as not ready. */
-export function summarizePods(pods: readonly Pod[]): ClusterStatus["pods"] {
+/**
+ * Pods that have ended or are being deleted do not count as not ready. A pod keeps the phase Running when its node dies,
+ * so it counts as running only while that node responds.
+ */
+export function summarizePods(pods: readonly Pod[], nodes: readonly Node[]): ClusterStatus["pods"] {
+  const isSilent = ({ status }: Node) => findCondition(status?.conditions, "Ready")?.status === "Unknown";
+  const silent = new Set<string | undefined>(nodes.filter(isSilent).map(({ metadata }) => metadata.name));
+  const isRunning = (pod: Pod) =>
+    pod.status?.phase === "Running" && !isSuspended(pod) && !silent.has(pod.spec.nodeName);
   const live = pods.filter((pod) => pod.status?.phase !== "Succeeded" && pod.status?.phase !== "Failed");
   const notReady = live.filter(
     (pod) => !isConditionTrue(pod.status?.conditions, "Ready") && !pod.metadata.deletionTimestamp,
   );
   return {
-    running: live.filter((pod) => pod.status?.phase === "Running" && !isSuspended(pod)).length,
+    running: live.filter(isRunning).length,
     total: live.length,
     notReady: notReady.map((pod) => ({
       name: `${pod.metadata.namespace}/${pod.metadata.name}`,
@@ -543,7 +557,6 @@ function formatCluster({
   );
 }
 
-/** A pod keeps the phase Running when its node dies, so the phases alone would look healthy. */
 function countPods({ running, total, notReady }: ClusterStatus["pods"]): string {
   return `${running} of ${total} running${notReady.length > 0 ? ` (${notReady.length} not ready)` : ""}`;
 }
