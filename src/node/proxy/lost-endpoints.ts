@@ -29,8 +29,8 @@ export class LostEndpoints {
   readonly #options: LostEndpointsOptions;
   /** The node names of endpoints that may be lost, by Service key and address. */
   readonly #suspects = new Map<string, Map<string, string>>();
-  /** The endpoints on nodes that have rebooted, whose connections are gone even if their pods are back. */
-  #rebooted: { readonly serviceKey: string; readonly address: string | undefined }[] = [];
+  /** By Service key, the addresses on nodes that have rebooted. Their connections are gone even if the pods are back. */
+  readonly #rebooted = new Map<string, Set<string>>();
   #cancel: Cancel | undefined;
 
   constructor(options: LostEndpointsOptions) {
@@ -47,12 +47,12 @@ export class LostEndpoints {
 
   observeReboot(nodeName: string, serviceKey: string, { endpoints }: EndpointSlice): void {
     for (const { addresses } of endpoints?.filter((each) => each.nodeName === nodeName) ?? [])
-      this.#rebooted.push({ serviceKey, address: canonicalIp(addresses[0]!) });
+      this.#rebooted.getOrInsertComputed(serviceKey, () => new Set()).add(addresses[0]!);
   }
 
   /** Call this after the rules have been applied, because the clients' segments must not reach a lost endpoint again. */
   resetSoon(): void {
-    if (this.#suspects.size > 0 || this.#rebooted.length > 0)
+    if (this.#suspects.size > 0 || this.#rebooted.size > 0)
       this.#cancel ??= this.#options.world.clock.after(delayMs, () => this.#reset());
   }
 
@@ -65,7 +65,7 @@ export class LostEndpoints {
     try {
       this.#resetConnections();
       this.#suspects.clear();
-      this.#rebooted = [];
+      this.#rebooted.clear();
       this.problem = undefined;
     } catch (error) {
       this.problem = `failed to reset the connections to pods on a lost node: ${errorMessage(error)}`;
@@ -80,13 +80,16 @@ export class LostEndpoints {
       const byAddress = Map.groupBy(listed, ({ addresses }) => addresses[0]);
       return [...suspects]
         .filter(([address, nodeName]) => isGivenUp(byAddress.get(address) ?? [], nodeOf(nodeName)))
-        .map(([address]) => ({ serviceKey, address: canonicalIp(address) }));
+        .map(([address]) => ({ serviceKey, address }));
     });
-    const lost = [...givenUp, ...this.#rebooted];
+    const rebooted = [...this.#rebooted].flatMap(([serviceKey, addresses]) =>
+      Array.from(addresses, (address) => ({ serviceKey, address })),
+    );
+    const lost = [...givenUp, ...rebooted];
     if (lost.length === 0) return;
 
     // Anyone can list another namespace's pod in a slice, so only connections through the slice's own Service count.
-    const byAddress = Map.groupBy(lost, ({ address }) => address);
+    const byAddress = Map.groupBy(lost, ({ address }) => canonicalIp(address));
     for (const [dataplane, table] of tables) {
       const isLost = (connection: ConntrackEntry) =>
         (byAddress.get(connection.reply.source) ?? []).some(({ serviceKey }) =>
