@@ -3,7 +3,7 @@ export { copyFiles } from "../copy/copy-files.ts";
 export { awaitReencryption } from "./cluster/encryption/rotate.ts";
 export { restoredAccessWarning } from "./cluster/exposure-warnings.ts";
 export { promptForMissingNodes, describeNodes, formatNodes, missingNodeFlags } from "./cluster/other-nodes.ts";
-export { localVolumeOf, parseClaimName } from "./cluster/volume/local-volume.ts";
+export { describeSetAside, localVolumeOf, parseClaimName } from "./cluster/volume/local-volume.ts";
 export { logFlags, logQueryOf, printPodLogs } from "./inspection/logs.ts";
 export {
   adminTargetOf,

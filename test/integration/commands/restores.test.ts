@@ -1,5 +1,6 @@
 import { composeProjectLabel } from "#api/application/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
+import { localVolumeAnnotations } from "#api/index.ts";
 import { suspendedByRestoreAnnotation } from "#features/backup/api/backups.ts";
 import { backups, restores } from "#features/backup/api/index.ts";
 import { dryRuns, helpTranscript, note, run, runEach, transcript } from "./harness.ts";
@@ -11,6 +12,7 @@ import {
   addPod,
   addVolume,
   advance,
+  change,
   client,
   copy,
   namespaces,
@@ -18,6 +20,7 @@ import {
   remove,
   savedVolume,
   setStatus,
+  volumes,
 } from "./objects.ts";
 import { refusal } from "./surroundings.ts";
 
@@ -155,6 +158,15 @@ transcript("a claim that changes its node takes the other volumes of its pods al
   await run("volume restore db --node m2 --force --yes", {
     meanwhile: [...succeeds.meanwhile, () => remove(pods, "default/bare")],
   });
+});
+
+transcript("a restore says how to get back the files that it has set aside", async () => {
+  await addNodes();
+  await addVolume("db", "m1");
+  await addBackup("b1", 1, { volumes: [savedVolume("db")] });
+  const annotations = { [localVolumeAnnotations.setAside]: "m1/older,m1/pv-db" };
+  const setAside = () => change(volumes, "pv-db", { metadata: { annotations } });
+  await run("volume restore db --yes", { meanwhile: [() => setAside().then(advance(restores, success))] });
 });
 
 const savedPath = (node: string, path: string, more = {}) =>

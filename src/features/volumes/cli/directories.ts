@@ -62,9 +62,3 @@ export function findUnknownDirectory({ volumes, unknown }: VolumeOverview, locat
         : `to release it, run ${release}`;
   throw new UsageError(`${location} belongs to the volume ${metadata.name}; ${advice}`);
 }
-
-/** Tells the user what to do with the set-aside files in `location`, which has the form `NODE/DIRECTORY`. */
-export const describeSetAside = (namespace: string, claimName: string, location: string): string =>
-  `Its former files are kept in ${location}. An administrator can bring them back, or delete them:\n` +
-  `  agent volume restore -n ${namespace} ${claimName} --directory ${location}\n` +
-  `  agent volume delete ${location}\n`;

@@ -16,7 +16,7 @@ import {
   usesVolume,
 } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
-import { localVolumeOf, parseClaimName } from "#cli/commands/index.ts";
+import { describeSetAside, localVolumeOf, parseClaimName } from "#cli/commands/index.ts";
 import { awaitStoppedPods, checkNodeIsReady, openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, type Plan, UsageError } from "#cli/index.ts";
 import { backupRules, savedPathAnnotation } from "#features/backup/api/index.ts";
@@ -25,7 +25,7 @@ import { planSourceRestore } from "#features/backup/cli/restore/claim-or-path.ts
 import { newClaim } from "#features/backup/cli/restore/new-claim.ts";
 import { backupSourceIdOf } from "#features/backup/cli/volume/rules.ts";
 import type { UnknownDirectory, VolumeOverview } from "../problems/overview.ts";
-import { describeSetAside, findUnknownDirectory, readVolumeOverview } from "./directories.ts";
+import { findUnknownDirectory, readVolumeOverview } from "./directories.ts";
 import { planPromotion } from "./promote.ts";
 
 const syntax = defineCommand(

@@ -24,3 +24,9 @@ export function parseClaimName(argument: string, usualNamespace: string): { name
   const [, namespace = usualNamespace, name = argument] = /^([a-z0-9-]+)\/(.+)$/.exec(argument) ?? [];
   return { namespace, name };
 }
+
+/** Tells the user what to do with the set-aside files in `location`, which has the form `NODE/DIRECTORY`. */
+export const describeSetAside = (namespace: string, claimName: string, location: string): string =>
+  `Its former files are kept in ${location}. An administrator can bring them back, or delete them:\n` +
+  `  agent volume restore -n ${namespace} ${claimName} --directory ${location}\n` +
+  `  agent volume delete ${location}\n`;

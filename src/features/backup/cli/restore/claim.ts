@@ -1,8 +1,15 @@
 /** Restores one PersistentVolumeClaim into the running cluster. */
 import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
-import { isConditionTrue, keyOf, localVolumeNodeOf, usesVolume } from "#api/index.ts";
+import {
+  formerDirectoriesOf,
+  isConditionTrue,
+  keyOf,
+  localDirectoryOf,
+  localVolumeNodeOf,
+  usesVolume,
+} from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
-import { localVolumeOf } from "#cli/commands/index.ts";
+import { describeSetAside, localVolumeOf } from "#cli/commands/index.ts";
 import { awaitStoppedPods, checkNodeIsReady, openSession } from "#cli/connection/index.ts";
 import { type Io, type Plan, UsageError } from "#cli/index.ts";
 import { restorableVolumes } from "../../api/backups.ts";
@@ -60,7 +67,7 @@ export async function planClaimRestore(
     };
   }
 
-  const { wanted, others, text, isLost } = await planReplacement(client, { volume, saved, backup }, options);
+  const { wanted, others, text } = await planReplacement(client, { volume, saved, backup }, options);
   const otherClaims = others.map((each) => each.spec.claimRef!.name);
   for (const other of otherClaims)
     io.error(`Warning: this also restores the claim ${other}, because all volumes of a pod must be on one node\n`);
@@ -76,18 +83,24 @@ export async function planClaimRestore(
           (pod) => [volume, ...others].some((each) => usesVolume(pod, each)),
           namespace,
         );
-      const also = otherClaims.map((other) => `persistentvolumeclaim/${other} was restored with it\n`).join("");
-      const kept = isLost
-        ? `If ${localVolumeNodeOf(volume)} comes back, its files are kept but not mounted.`
-        : "Its previous files are kept.";
-      return reportRestores(
-        io,
-        [restore],
-        print,
-        `${restored(restore)}${also}${kept} "agent volume list" shows them.\n`,
-      );
+      let report = restored(restore) + (await describeFormerFiles(client, volume));
+      for (const other of others) {
+        report += `persistentvolumeclaim/${other.spec.claimRef!.name} was restored with it\n`;
+        report += await describeFormerFiles(client, other);
+      }
+      return reportRestores(io, [restore], print, report);
     },
   };
+}
+
+/** `former` is the volume as it was before the restore. */
+async function describeFormerFiles(client: Client, former: PersistentVolume): Promise<string> {
+  const location = `${localVolumeNodeOf(former)}/${localDirectoryOf(former)}`;
+  const volume = await undefinedIfNotFound(client.get(volumes, { name: former.metadata.name }));
+  const { namespace = "", name = "" } = former.spec.claimRef!;
+  return volume && formerDirectoriesOf(volume, "setAside").includes(location)
+    ? describeSetAside(namespace, name, location)
+    : `If its former files in ${location} come back, they are kept but not mounted.\n`;
 }
 
 /**
@@ -145,5 +158,5 @@ async function planReplacement(
     : "";
   const text = `The pods that use ${names} will restart with the files from ${describeBackup(backup)}. The current files will be set aside.${risk}\n`;
   const others = replaced.filter((each) => each !== volume);
-  return { wanted, others, text, isLost };
+  return { wanted, others, text };
 }

@@ -9,6 +9,7 @@ import {
   tryParseQuantity,
 } from "#api/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
+import { describeSetAside } from "#cli/commands/index.ts";
 import { openSession, type Session } from "#cli/connection/index.ts";
 import {
   type Consent,
@@ -23,7 +24,6 @@ import { oneLine } from "#cli/output/index.ts";
 import { errorMessage, formatBytes, sleep } from "#lib/base/index.ts";
 import { writeTar } from "#lib/tar/index.ts";
 import { readDirectoryEntries } from "#lib/tar/io.ts";
-import { describeSetAside } from "../directories.ts";
 import { dockerVolumeNameOf, readDockerVolume } from "./docker-volume.ts";
 import { mountVolume } from "./mounted-volume.ts";
 
