@@ -519,7 +519,9 @@ describe("a volume restore", () => {
     const volume = await api.get(volumes, "new");
     expect(localVolumeLocation(volume)).toBe(`m2/new.${unique}`);
     expect(volume).toMatchObject({
-      metadata: { annotations: { [localVolumeAnnotations.used]: hoursAgo(0) } },
+      metadata: {
+        annotations: { [localVolumeAnnotations.used]: hoursAgo(0), [localVolumeAnnotations.restoredFrom]: "data" },
+      },
       spec: { claimRef: { uid: claim.metadata.uid }, persistentVolumeReclaimPolicy: policy },
     });
   });

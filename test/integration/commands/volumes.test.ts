@@ -56,6 +56,15 @@ transcript("volume list shows each kind of volume with its backup", async () => 
   await run("volume list");
 });
 
+transcript("a restored volume counts its source's backup as its own, but only for the same claim", async () => {
+  await addNodes();
+  await addBackup("b1", 5, { volumes: ["db", "recreated"].map((name) => savedVolume(name, { name: `old-${name}` })) });
+  for (const name of ["db", "copy", "recreated"]) await addVolume(name, "m1");
+  for (const name of ["pv-db", "pv-copy"])
+    await change(volumes, name, { metadata: { annotations: { "local.kubun.dev/restored-from": "old-db" } } });
+  await run("volume list");
+});
+
 transcript("volume delete removes only a directory that still belongs to no volume after the question", async () => {
   await addVolumes();
   reply({
@@ -182,6 +191,10 @@ transcript("--replicate says what it does, and does it only once", async () => {
     metadata: { annotations: { [localVolumeAnnotations.directory]: "replicated.db" } },
   });
   await run("volume move db --replicate");
+  note("Its pod also uses a volume that is not replicated.");
+  await addVolume("logs", "m1");
+  await addPod("app", "m1", "db", "logs");
+  await run("volume move db --replicate --dry-run");
 });
 
 transcript("--empty lets pods start without a host path that waits for its backup", async () => {

@@ -36,6 +36,8 @@ export const localVolumeAnnotations = {
   setAside: "local.kubun.dev/set-aside-directories",
   /** Like `setAside`, for directories that were unreachable or missing when a restore replaced them. */
   newerFiles: "local.kubun.dev/newer-directories",
+  /** On a PersistentVolume that a restore has created: the name of the volume in the backup. */
+  restoredFrom: "local.kubun.dev/restored-from",
   /** On a replicated PersistentVolume: the node constraints of its last pods as JSON, which restrict its standby. */
   podConstraints: "local.kubun.dev/pod-constraints",
   /** On a claim: the restores that have replaced its files, one per line. Users remove it to acknowledge them. */

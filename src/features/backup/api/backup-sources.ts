@@ -12,6 +12,7 @@ import {
   isInDirectory,
   isLocalVolume,
   keyOf,
+  localVolumeAnnotations,
   localVolumeNodeOf,
   type Manifest,
   normalizeHostPath,
@@ -20,7 +21,7 @@ import {
   usesVolume,
 } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
-import { finishedBackups, excludeFromBackupLabel } from "./backups.ts";
+import { finishedBackups, excludeFromBackupLabel, type VolumeCopy } from "./backups.ts";
 import type { BackupRule } from "./kinds/backup-rule.ts";
 import type { Backup, BackedUpVolume } from "./kinds/backup.ts";
 
@@ -81,6 +82,16 @@ export function newBackupRule(spec: Manifest<BackupRule>["spec"]): Manifest<Back
 
 export const claimOfVolume = ({ spec }: Draft<PersistentVolume>): string =>
   spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : "";
+
+/** Until its first backup, a volume that was restored for the same claim has the copy of its predecessor. */
+export function latestCopyOf(
+  volume: PersistentVolume,
+  copies: ReadonlyMap<string, VolumeCopy>,
+): VolumeCopy | undefined {
+  const { name, annotations } = volume.metadata;
+  const inherited = copies.get(annotations?.[localVolumeAnnotations.restoredFrom] ?? "");
+  return copies.get(name) ?? (inherited?.saved.claim === claimOfVolume(volume) ? inherited : undefined);
+}
 
 /** Reports whether a volume, or its name, has passed to another namespace since the backup. */
 export const hasChangedNamespace = ({ claim }: BackedUpVolume, { spec }: Draft<PersistentVolume>): boolean =>

@@ -10,7 +10,7 @@ import {
   localVolumeNodeOf,
 } from "#api/index.ts";
 import type { Node, PersistentVolume } from "#api/types/core.v1.ts";
-import type { BackupSource } from "#features/backup/api/backup-sources.ts";
+import { type BackupSource, latestCopyOf } from "#features/backup/api/backup-sources.ts";
 import { isRestoreFinished, latestVolumeCopies, backupTimeOf } from "#features/backup/api/backups.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
 import { backupSourcesOf } from "#features/backup/problems/summary.ts";
@@ -84,7 +84,7 @@ export function volumeOverviewOf(state: VolumeState): VolumeOverview {
     const isPresent = present.has(directoryIdOf({ nodeName, name: directory }));
     const found = stateOf(volume, nodesByName.get(nodeName), isPresent);
     const isRestoring = found.state !== "Present" && restoring.has(volume.metadata.name);
-    const copy = copies.get(volume.metadata.name);
+    const copy = latestCopyOf(volume, copies);
     return {
       volume,
       nodeName,

@@ -1,5 +1,12 @@
-import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
-import { isReplicatedVolume, localVolumeAnnotations, localVolumeNodeOf, volumeMoves } from "#api/index.ts";
+import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
+import {
+  isReplicatedVolume,
+  localVolumeAnnotations,
+  localVolumeNodeOf,
+  volumeGroupOf,
+  volumeMoves,
+} from "#api/index.ts";
+import type { PersistentVolume } from "#api/types/core.v1.ts";
 import { checkNodeIsReady } from "#cli/arguments/node-name.ts";
 import { waitForVolumeMoves } from "#cli/changes/follow-moves.ts";
 import { openSession } from "#cli/connection/session.ts";
@@ -35,7 +42,7 @@ async function planMove(io: Io, claimName: string, options: Options): Promise<Pl
     throw new UsageError(`the claim ${claimName} has no volume yet, so there is nothing to move`);
   const { to, force, replicate } = options;
   const isMoving = volume.metadata.annotations?.[localVolumeAnnotations.moving] !== undefined;
-  if (replicate && to === undefined && isReplicatedVolume(volume) && !isMoving) {
+  if (replicate && to === undefined && !isMoving && (await isGroupReplicated(client, volume))) {
     const report = { text: `persistentvolumeclaim/${claim.metadata.name} is replicated already\n`, data: {} };
     return { interaction: "quiet", describe: () => report, apply: async (print) => print(report) };
   }
@@ -73,4 +80,14 @@ async function planMove(io: Io, claimName: string, options: Options): Promise<Pl
       return hasSucceeded ? 0 : 1;
     },
   };
+}
+
+/** A pod fails over only if all of its local volumes are replicated. */
+async function isGroupReplicated(client: Client, volume: PersistentVolume): Promise<boolean> {
+  if (!isReplicatedVolume(volume)) return false;
+  const [volumes, pods] = await Promise.all([
+    client.list(resourceReferences.persistentVolumes, {}),
+    client.list(resourceReferences.pods, { namespace: volume.spec.claimRef!.namespace! }),
+  ]);
+  return volumeGroupOf(volume, volumes.items, pods.items).volumes.every(isReplicatedVolume);
 }

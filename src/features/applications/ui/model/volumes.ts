@@ -1,7 +1,7 @@
 /** Lists an application's persistent data, with the newest backup of each volume. */
 import { hostMountsOf, isInDirectory, isLocalVolume, localVolumeNodeOf, podTemplateOf } from "#api/index.ts";
 import type { Node, PersistentVolume, PersistentVolumeClaim, PodSpec } from "#api/types/core.v1.ts";
-import type { BackupSource } from "#features/backup/api/backup-sources.ts";
+import { type BackupSource, latestCopyOf } from "#features/backup/api/backup-sources.ts";
 import { latestVolumeCopies, backupTimeOf } from "#features/backup/api/backups.ts";
 import type { Backup, BackupRule } from "#features/backup/api/index.ts";
 import { backupSourcesOf } from "#features/backup/problems/summary.ts";
@@ -46,7 +46,7 @@ export function applicationVolumesOf(
     if (!isKnown) return "unknown";
     if (source?.decision === "Excluded") return "excluded";
     if (source?.decision === "Undecided") return "undecided";
-    const copy = source && copies.get(source.name);
+    const copy = source?.volume ? latestCopyOf(source.volume, copies) : source && copies.get(source.name);
     return copy ? { time: backupTimeOf(copy.backup) } : "none";
   };
   const labelled = claims

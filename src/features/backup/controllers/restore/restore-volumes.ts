@@ -312,7 +312,7 @@ export class VolumeRestore {
       name,
       nodeName: "",
       reclaimPolicy: storageClass?.reclaimPolicy ?? "Retain",
-      annotations: {},
+      annotations: { [localVolumeAnnotations.restoredFrom]: saved.name },
       isReplicated: saved.replicated === true || (storageClass !== undefined && isReplicatedClass(storageClass)),
     });
   }
