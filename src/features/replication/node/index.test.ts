@@ -1,8 +1,40 @@
 import { expect, mock, test } from "bun:test";
+import { clusterIdHeader } from "#api/kubun/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createInMemoryKubeletHost } from "#node/kubelet/index.ts";
 import type { KubeletExtensionContext } from "#node/kubelet/public.ts";
 import { replicationExtension, type ReplicationHost } from "./index.ts";
+import { Standby } from "./standby.ts";
+
+const generation = "0123456789abcdef";
+
+test.each([
+  ["this cluster is deleted", "before", false, []],
+  ["before a restore becomes a directory", "after", false, ["replicated.db.01234567"]],
+  ["before a restore is deleted after a failover to it", "after", true, ["replicated.db.new"]],
+])("an unused copy from %s", async (_, clusterId, isPromoted, expected) => {
+  const world = createFakeWorld();
+  const host = createInMemoryKubeletHost();
+  const snapshots = [{ directory: "replicated.db", generation, sizeBytes: 1, clusterId: "before" }];
+  host.put(`/pool/received/shop.m1/replicated.db/${generation}/rows`, "");
+  host.put("/pool/received/shop.m1/.manifest.json", JSON.stringify({ copyTime: "", snapshots }));
+  const filled: string[] = [];
+  const kubelet = {
+    world,
+    host,
+    client: { raw: async () => new Response("ok", { headers: { [clusterIdHeader]: clusterId } }) },
+    pool: { paths: { root: "/pool" } },
+    localVolumes: { fill: async (name: string) => void filled.push(name) },
+  };
+  const destroy = (path: string) => host.removeTree(path);
+  const standby = new Standby(kubelet as unknown as KubeletExtensionContext, { destroy } as ReplicationHost);
+  const volumes = [
+    { sourceDirectory: "replicated.db", targetDirectory: "replicated.db.new", generation, capacityBytes: 1 },
+  ];
+  if (isPromoted) await standby.promote({ name: "shop.m1", volumes }, new AbortController().signal);
+  await standby.remove("shop.m1");
+  expect([filled, await host.list("/pool/received")]).toEqual([expected, []]);
+});
 
 test("an unused copy that cannot be deleted is a problem until a retry succeeds", async () => {
   const world = createFakeWorld();

@@ -3,6 +3,7 @@
  * after all new snapshots are on disk. An interrupted transfer therefore leaves the previous copy intact.
  */
 import * as v from "valibot";
+import { clusterIdHeader } from "#api/kubun/index.ts";
 import { equalJson, formatBytes, KeyedLock, raceTimeout } from "#lib/base/index.ts";
 import { type Infer, tryDecodeJson } from "#lib/base/schema/index.ts";
 import { type KubeletExtensionContext, PoolFullError } from "#node/kubelet/public.ts";
@@ -19,8 +20,15 @@ import { SnapshotTree } from "./snapshot-tree.ts";
 
 const manifestSchema = v.object({
   copyTime: v.string(),
-  /** `sizeBytes` is an upper bound. */
-  snapshots: v.array(v.object({ ...volumeSnapshotSchema.entries, sizeBytes: v.number() })),
+  snapshots: v.array(
+    v.object({
+      ...volumeSnapshotSchema.entries,
+      /** An upper bound. */
+      sizeBytes: v.number(),
+      /** The cluster that has last confirmed the snapshot. Absent once a directory has been made from it. */
+      clusterId: v.optional(v.string()),
+    }),
+  ),
 });
 type Manifest = Infer<typeof manifestSchema>;
 type ReceivedSnapshot = Manifest["snapshots"][number];
@@ -104,16 +112,21 @@ export class Standby {
       const snapshots = (await this.state(name)).copy?.snapshots;
       if (volumes.some(({ sourceDirectory, generation }) => generationOf(snapshots, sourceDirectory) !== generation))
         throw new Error("the copy has changed since the failover began");
-      for (const { sourceDirectory, targetDirectory, generation, capacityBytes } of volumes) {
-        const write = (path: string) => this.#host.clone(this.tree.pathOf(name, sourceDirectory, generation), path);
-        const request = { write, inner: "volume", capacityBytes, sizeBytes: 0 };
-        await this.#kubelet.localVolumes.fill(targetDirectory, request, signal);
-      }
+      for (const volume of volumes) await this.#createDirectory(name, volume, signal);
+
+      const manifest = (await this.#readManifest(name))!;
+      const promoted = new Set(volumes.map(({ sourceDirectory }) => sourceDirectory));
+      const released = manifest.snapshots.map((each) =>
+        promoted.has(each.directory) ? { ...each, clusterId: undefined } : each,
+      );
+      await this.#writeManifest(name, { ...manifest, snapshots: released });
     });
   }
 
   remove(name: string): Promise<void> {
     return this.#afterTransfer(name, async () => {
+      const { snapshots = [] } = (await this.#readManifest(name)) ?? {};
+      if (snapshots.length > 0) await this.#keepForgotten(name, snapshots, await this.#readClusterId());
       for (const each of [this.#syncs, this.#confirmed, this.#failures, this.#withoutPool]) each.delete(name);
       await this.tree.remove(name);
     });
@@ -121,6 +134,35 @@ export class Standby {
 
   stop(): void {
     for (const { abort } of this.#syncs.values()) abort.abort();
+  }
+
+  #createDirectory(name: string, volume: PromoteRequest["volumes"][number], signal: AbortSignal): Promise<void> {
+    const { sourceDirectory, targetDirectory, generation, capacityBytes } = volume;
+    const write = (path: string) => this.#host.clone(this.tree.pathOf(name, sourceDirectory, generation), path);
+    const request = { write, inner: "volume", capacityBytes, sizeBytes: 0 };
+    return this.#kubelet.localVolumes.fill(targetDirectory, request, signal);
+  }
+
+  /**
+   * A restored or recovered cluster has a new ID, and does not know the copies that were made after its backup. They may
+   * be the last ones, so each becomes a directory that `agent status` reports as unknown. Idempotent.
+   */
+  async #keepForgotten(name: string, unused: readonly ReceivedSnapshot[], clusterId: string): Promise<void> {
+    for (const snapshot of unused.filter((each) => (each.clusterId ?? clusterId) !== clusterId)) {
+      if (!(await this.tree.has(name, snapshot))) continue;
+      const { directory: sourceDirectory, generation } = snapshot;
+      const targetDirectory = `${sourceDirectory}.${generation.slice(0, 8)}`;
+      const volume = { sourceDirectory, targetDirectory, generation, capacityBytes: 0 };
+      await this.#createDirectory(name, volume, new AbortController().signal);
+    }
+  }
+
+  async #readClusterId(): Promise<string> {
+    const { world, client } = this.#kubelet;
+    const response = await raceTimeout(world.clock, waitMs, { result: client.raw("/livez"), late: undefined });
+    if (response === undefined) throw new Error("the API server has not returned its cluster ID");
+    await response.bytes();
+    return response.headers.get(clusterIdHeader) ?? "";
   }
 
   /** Aborts the transfer in progress, and runs `action` once it has ended. */
@@ -146,6 +188,7 @@ export class Standby {
       this.#withoutPool.add(name);
       throw error;
     });
+    const clusterId = await this.#readClusterId();
     let manifest = await this.#readManifest(name);
     try {
       await this.tree.keepOnly(name, manifest?.snapshots ?? []);
@@ -154,13 +197,15 @@ export class Standby {
         const listed = manifest?.snapshots.find(({ directory }) => directory === volume.directory);
         const parent = listed && (await this.tree.has(name, listed)) ? listed : undefined;
         const isCurrent = parent?.generation === volume.generation;
-        snapshots.push(isCurrent ? parent : await this.#receive(request, volume, parent, abort));
+        snapshots.push({ ...(isCurrent ? parent : await this.#receive(request, volume, parent, abort)), clusterId });
       }
 
+      const dropped = manifest?.snapshots.filter(({ directory }) => generationOf(snapshots, directory) === undefined);
+      await this.#keepForgotten(name, dropped ?? [], clusterId);
       abort.signal.throwIfAborted();
       if (!equalJson(snapshots, manifest?.snapshots)) {
         this.#confirmed.delete(name);
-        await this.#kubelet.host.writeFile(this.#manifestPathOf(name), JSON.stringify({ copyTime, snapshots }), 0o600);
+        await this.#writeManifest(name, { copyTime, snapshots });
       }
       this.#confirmed.set(name, { manifest: { copyTime, snapshots }, capturedMs });
       this.#failures.delete(name);
@@ -243,6 +288,10 @@ export class Standby {
   async #readManifest(name: string): Promise<Manifest | undefined> {
     const bytes = await this.#kubelet.host.readFile(this.#manifestPathOf(name));
     return bytes && tryDecodeJson(manifestSchema, bytes);
+  }
+
+  #writeManifest(name: string, manifest: Manifest): Promise<void> {
+    return this.#kubelet.host.writeFile(this.#manifestPathOf(name), JSON.stringify(manifest), 0o600);
   }
 
   #manifestPathOf(name: string): string {
