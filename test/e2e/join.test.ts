@@ -1,6 +1,6 @@
 /** Tests a cluster of several agents on one host: joins, requests to each agent, agent failures, and tokens. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { cachedTool } from "#scripts/tools.ts";
 import { eventually } from "../support/eventually.ts";
@@ -226,7 +226,12 @@ describe.skipIf(cannotRun(skipReason))("a cluster that has lost its quorum perma
       expect([asked.code, asked.stderr]).toEqual([1, expect.stringContaining("its cluster had 3 members")]);
       const done = await first.cli([...recover, "--yes"]);
       expect([done.code, done.stdout]).toEqual([0, expect.stringContaining("the only server of the new cluster")]);
+      const leftover = join(first.dataDirectory, "member.new-7");
+      mkdirSync(leftover);
       await first.start();
+      expect(existsSync(leftover)).toBe(false);
+      const again = await first.cli(["recover", "--yes", "--data-dir", second.dataDirectory]);
+      expect([again.code, again.stderr]).toEqual([1, expect.stringContaining("was already recovered or restored")]);
       const present = await first.must(["get", "configmaps", "-o", "name"]);
       for (let i = 0; i < 10; i++) expect(present).toContain(`configmap/c-${i}\n`);
       const stale = await first.kubectl(["get", "--raw", `/api/v1/configmaps?watch=1&resourceVersion=${version}`]);

@@ -4,9 +4,11 @@
  */
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { rejoinAdvice } from "#cluster/membership/index.ts";
 import { createSystemWorld, makeDirectorySync, readJsonFile, renameDurablySync } from "#lib/base/io.ts";
 import { createFileDisk, restoreMember } from "#store/member/index.ts";
 import { serverReportsQuorum } from "../checks/probe-readyz.ts";
+import { fetchNodeMembership } from "../common/membership.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { firstUnusedPath } from "../config/data-directory/free-name.ts";
 import { keyFile, readEncryptionKeyFile } from "../config/data-directory/key-file.ts";
@@ -61,7 +63,7 @@ export async function recoverNode(options: RecoveryOptions): Promise<RecoveryRep
   const isAgentWaiting = await isRunningWithoutStore(paths.root);
   const mustStopService = !isAgentWaiting && (await isServiceFailing(paths.root));
   if (!isAgentWaiting && !mustStopService) await assertAgentNotRunning(paths);
-  await refuseLiveCluster(node);
+  await refuseLiveCluster(node, paths);
   if (mustStopService && !options.isDry) {
     await systemctl("stop", unitName);
     await assertAgentNotRunning(paths);
@@ -102,14 +104,27 @@ export async function recoverNode(options: RecoveryOptions): Promise<RecoveryRep
 }
 
 /** A second cluster beside a working one would run the same pods, and compete for the workers. */
-async function refuseLiveCluster({ cluster: { clusterId, servers } }: NodeFile): Promise<void> {
-  const answers = await Promise.all(servers.map((server) => serverReportsQuorum(clusterId, server)));
-  const live = servers.find((_, index) => answers[index]);
-  if (live === undefined) return;
-  throw new ConfigError(
-    `the cluster still has a quorum on ${live.name}, so a recovery would split it in two. Nothing was changed. A server ` +
-      `with a damaged store fetches a new replica by itself while its agent runs; see "agent status". To abandon that cluster, stop its servers first`,
-  );
+async function refuseLiveCluster(node: NodeFile, paths: DataPaths): Promise<void> {
+  const { clusterId, servers } = node.cluster;
+  const [quorums, memberships] = await Promise.all([
+    Promise.all(servers.map((server) => serverReportsQuorum(clusterId, server))),
+    // A recovered or restored cluster has another ID, but the same CA.
+    Promise.allSettled(servers.map((peer) => fetchNodeMembership(node, paths, { peer }))),
+  ]);
+  const live = servers.find((_, index) => quorums[index]);
+  if (live) {
+    throw new ConfigError(
+      `the cluster still has a quorum on ${live.name}, so a recovery would split it in two. Nothing was changed. A server ` +
+        `with a damaged store fetches a new replica by itself while its agent runs; see "agent status". To abandon that cluster, stop its servers first`,
+    );
+  }
+  const successor = servers.find((_, index) => memberships[index]!.status === "fulfilled");
+  if (successor) {
+    throw new ConfigError(
+      `the cluster was already recovered or restored on ${successor.name}, so a recovery would split it in two. Nothing was ` +
+        `changed. To abandon that cluster, stop its servers first. This server is no longer a member; ${rejoinAdvice}`,
+    );
+  }
 }
 
 /** Falls back to the copy in `store.json` if `node.json` is missing or corrupt. */

@@ -19,7 +19,7 @@ import { readConfigFile } from "../config/user-files/config-file.ts";
 import { lostObjectsMax } from "../config/data-directory/loss-report.ts";
 import type { NodeFile } from "../config/data-directory/node-file.ts";
 import type { DataPaths } from "../config/data-directory/paths.ts";
-import { readStoreRecord } from "../config/data-directory/store-record.ts";
+import { listUnfinishedRecoveries, readStoreRecord } from "../config/data-directory/store-record.ts";
 
 export interface RecoverableStoreState extends Pick<ClusterSnapshot, "kvs" | "leases"> {
   readonly revision: number;
@@ -86,16 +86,9 @@ export async function findRecoverableStoreState(paths: DataPaths, node: NodeFile
   };
 }
 
-async function readLog({ root, member }: DataPaths) {
-  // A recovery that was interrupted between its two renames has left the new log under this name.
-  const interrupted = readdirSync(root).filter((name) => /^member\.new-\d+$/.test(name));
-  const directory = [
-    member,
-    ...interrupted
-      .toSorted()
-      .toReversed()
-      .map((name) => join(root, name)),
-  ].find(existsSync);
+async function readLog(paths: DataPaths) {
+  const { member } = paths;
+  const directory = [member, ...listUnfinishedRecoveries(paths)].find(existsSync);
   if (directory === undefined) {
     const findings = [`${member} is missing`];
     return { kvs: [], leases: [], revision: 0, members: 0, uncertainEntries: 0, unreadableEntries: 0, findings };

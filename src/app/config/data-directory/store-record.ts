@@ -4,6 +4,7 @@
  * creating an empty cluster.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { type Infer, tryDecodeJson } from "#lib/base/schema/index.ts";
 import { ConfigError } from "../config-error.ts";
@@ -60,3 +61,11 @@ export function assertNodeFileNotLost(paths: DataPaths): void {
       `To start an empty cluster instead, run "agent reset --data-dir ${paths.root}"`,
   );
 }
+
+/** Returns the logs that an interrupted `agent recover` has written but not installed, the latest first. */
+export const listUnfinishedRecoveries = ({ root }: DataPaths): readonly string[] =>
+  readdirSync(root)
+    .filter((name) => /^member\.new-\d+$/.test(name))
+    .toSorted()
+    .toReversed()
+    .map((name) => join(root, name));

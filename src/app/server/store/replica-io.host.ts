@@ -17,7 +17,7 @@ import { defineHostFunction } from "../../components/on-host.ts";
 import { recordLastFailure } from "../../config/data-directory/last-failure.ts";
 import type { NodeIdentity } from "../../config/data-directory/node-identity.ts";
 import type { DataPaths } from "../../config/data-directory/paths.ts";
-import { isRaftLogLost, readStoreRecord } from "../../config/data-directory/store-record.ts";
+import { isRaftLogLost, listUnfinishedRecoveries, readStoreRecord } from "../../config/data-directory/store-record.ts";
 import { bindAddress } from "../../config/network/addresses.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 
@@ -30,6 +30,8 @@ export interface ReplicaIo {
   readonly setAlternatives: (addresses: ReadonlyMap<number, string>) => void;
   /** New peer connections use these certificates. */
   readonly reload: (pki: ClusterPki) => void;
+  /** Call this once the member has opened its own log. */
+  readonly onOpened?: () => void;
   /** Deletes the offline caches, and exits the process. */
   readonly exitAsRemoved: () => void;
 }
@@ -89,6 +91,8 @@ export const openReplicaIo = defineHostFunction(async (options: ReplicaOptions):
     expectPeers: () => consensus.expectPeers(),
     setAlternatives: (addresses) => consensus.setAlternatives(addresses),
     reload: (next) => consensus.reload(peerTls(next)),
+    // A later recovery would prefer such a log to any snapshot, however long this store has run since.
+    onOpened: () => listUnfinishedRecoveries(paths).forEach((path) => removeTreeDurablySync(path)),
     exitAsRemoved: () => exitAsRemoved(world, paths),
   };
 });

@@ -93,6 +93,7 @@ async function openEmbedded(
     await member.close();
     throw new CorruptionError(`the log in ${paths.member} belongs to a different member than ${paths.node}`);
   }
+  io.onOpened?.();
   return {
     storage: member.storage,
     member,
