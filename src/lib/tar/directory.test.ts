@@ -36,3 +36,19 @@ test.each<[string, NewTarEntry[], string, number?]>([
   await expect(extractDirectory(read, root, { reserve() {}, memoryBytesMax: 8192 })).rejects.toThrow(message);
   expect(readdirSync(parent.path).sort()).toEqual(["root", "secret"]);
 });
+
+test("reserves whole blocks for small files and long symlinks", async () => {
+  using root = temporaryDirectory("tar-");
+  const archive = writeTar([
+    file("a"),
+    fileEntry("b", 0o644, Buffer.alloc(4097)),
+    link("symlink", "c", "x".repeat(99)),
+  ]);
+  let reserved = 0;
+  await extractDirectory(
+    readUntrustedEntries(archive, () => {}),
+    root.path,
+    { reserve: (bytes) => (reserved += bytes) },
+  );
+  expect(Math.floor(reserved / 4096)).toBe(4);
+});

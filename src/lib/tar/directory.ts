@@ -109,6 +109,10 @@ export interface ExtractDirectoryOptions {
 }
 
 const entryBytes = 256;
+/** ext4 stores a longer symlink target in a block of its own. */
+const inlineTargetBytesMax = 59;
+
+const inWholeBlocks = (bytes: number): number => Math.ceil(bytes / diskBlockBytes) * diskBlockBytes;
 
 /**
  * Extracts into `root`, which no other process may write to. Never follows a symlink and never replaces a directory,
@@ -145,7 +149,10 @@ export async function extractDirectory(
       if (target !== path) fs.linkSync(target, path);
     } else {
       if (entry.type === "file") await writeFile(path, entry, { reserve, syncs });
-      else fs.symlinkSync(entry.target, path);
+      else {
+        if (Buffer.byteLength(entry.target) > inlineTargetBytesMax) reserve(diskBlockBytes);
+        fs.symlinkSync(entry.target, path);
+      }
       setAttributes(path, entry);
     }
   }
@@ -161,10 +168,12 @@ async function writeFile(
   { reserve, syncs }: ExtractDirectoryOptions,
 ): Promise<void> {
   const fd = fs.openSync(path, "wx", 0o600);
+  let reservedEnd = 0;
   try {
     for await (const [position, chunk] of withFileOffsets(read() as AsyncIterable<Uint8Array>, sparse)) {
-      // Each region of a sparse file takes at least one block.
-      reserve(Math.max(chunk.length, sparse ? diskBlockBytes : 0));
+      const start = Math.max(reservedEnd, position - (position % diskBlockBytes));
+      reservedEnd = inWholeBlocks(position + chunk.length);
+      reserve(Math.max(0, reservedEnd - start));
       for (let done = 0; done < chunk.length;)
         done += fs.writeSync(fd, chunk, done, chunk.length - done, position + done);
     }

@@ -96,7 +96,7 @@ test.each([
     world: createFakeWorld(),
     client: { delete: succeed },
     host: { list: async () => names, storage: { startArchiver, removeLeftovers: succeed } },
-    local: { lock: () => undefined, pathOf: join },
+    local: { lock: () => undefined, guardPool: () => undefined, pathOf: join },
     inventory: { read: async () => directories, publish: succeed, refresh: succeed },
     pods: () => [transfer],
     storage: {

@@ -2,6 +2,7 @@ import { describe, expect, mock, spyOn, test } from "bun:test";
 import { volumeNodeAffinityFor, localVolumeAnnotations, localVolumeDriver } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { untilAborted } from "#lib/base/index.ts";
 import { PointInTimeVolumeCopies } from "#features/backup/node/point-in-time-volume-copies.ts";
 import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import type { KubeletEvents } from "../events.ts";
@@ -155,6 +156,33 @@ test("a directory is not deleted while a pod uses it or a copy reads it", async 
   const { volumes, ask } = start();
   await ask("a");
   await expect(volumes.remove("localVolumes", "data")).rejects.toThrow("is still being made");
+});
+
+test("an import keeps copies from reading its volume, but does not hold up replication", async () => {
+  const { volumes, host } = start();
+  host.storage.copyLocal = async () => {};
+  const path = volumes.pathOf("localVolumes", "data");
+  const { signal } = new AbortController();
+  using _lock = volumes.lock({ direction: "import", path, capacityBytes: 0 });
+  await volumes.snapshotTogether([{ name: "data", to: "/snapshot" }], signal);
+  const copy = { from: path, to: "/copy", sizeBytes: 0, mayBeMissing: false };
+  await expect(volumes.copyTogether([copy], [], signal)).rejects.toThrow("an import of the volume is in progress");
+});
+
+test("a move into the pool ends before it takes the space of the volumes in use", async () => {
+  const pool = { open: async () => {}, reserve: () => Promise.reject(new Error("the pool is full")) };
+  const { volumes, host, world } = start([], { pool, reachPeer: async () => ({}) as never });
+  host.storage.receiveLocal = (_, signal) => untilAborted(Promise.withResolvers<void>().promise, signal);
+  const from = { nodeName: "n2", address: "192.0.2.2", port: 10250, directory: "data" };
+  const outcome = volumes.receive("replicated.data", { from, sizeBytes: 0, pass: 1 }).catch(String);
+  await world.advance(60_000);
+  expect(await outcome).toContain("the pool is full");
+});
+
+test("a volume exists only if its directory has files", async () => {
+  const { volumes, host } = start();
+  host.put("/kubelet/volumes/data/rows", "");
+  expect([await volumes.has("data"), await volumes.has("missing")]).toEqual([true, false]);
 });
 
 test("only a volume move's destination node may read the volume, and only for a minute", async () => {

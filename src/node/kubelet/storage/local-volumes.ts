@@ -18,7 +18,7 @@ import {
   type VolumeTransferRequest,
 } from "#api/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
-import { parseDuration, Semaphore, type World } from "#lib/base/index.ts";
+import { parseDuration, repeat, Semaphore, type World } from "#lib/base/index.ts";
 import { podsDirectoryOf, temporaryMountsDirectoryOf } from "../base.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
@@ -72,6 +72,7 @@ const freezeMsMax = 10 * 60_000;
  * every few seconds.
  */
 const readerMs = 60_000;
+const poolCheckMs = 250;
 
 export class LocalVolumes implements VolumePlugin {
   readonly #options: LocalVolumesOptions;
@@ -136,7 +137,13 @@ export class LocalVolumes implements VolumePlugin {
       await this.#recovered;
       await this.#openPoolFor(name);
       await this.#options.paths.check(to);
-      await host.storage.receiveLocal({ ...transfer, ...(await reachPeer(from)) }, signal);
+      const full = new AbortController();
+      using _guard = this.guardPool(name, full);
+      const until = AbortSignal.any([signal, full.signal]);
+      await host.storage.receiveLocal({ ...transfer, ...(await reachPeer(from)) }, until).catch((error: unknown) => {
+        full.signal.throwIfAborted();
+        throw error;
+      });
     };
     return this.#published(await this.#copies.ask(to, { id: `pass ${pass}`, queue: "moves", run }));
   }
@@ -197,6 +204,14 @@ export class LocalVolumes implements VolumePlugin {
       throw new Error("a backup, snapshot or clone of the volume is being made; try again later");
     this.#locks.set(path, direction);
     return { [Symbol.dispose]: () => void this.#locks.delete(path) };
+  }
+
+  /** Aborts a transfer of unknown size into the pool before it takes the space that the volumes in use need. */
+  guardPool(name: string, transfer: AbortController): Disposable {
+    const { world, pool } = this.#options;
+    const check = () => pool.reserve(0).catch((error: unknown) => transfer.abort(error));
+    const cancel = isReplicatedDirectory(name) ? repeat(world.clock, poolCheckMs, check) : undefined;
+    return { [Symbol.dispose]: () => cancel?.() };
   }
 
   async #openPoolFor(name: string): Promise<void> {
@@ -285,7 +300,7 @@ export class LocalVolumes implements VolumePlugin {
   ): Promise<void> {
     const { host, events, freezes, usersOf } = this.#options;
     await this.#recovered;
-    const resolved = await this.resolveSources(directories);
+    const resolved = await this.resolveSources(directories, { allowsImport: isSnapshotOnly });
     const mounting = resolved.flatMap(({ from }) => usersOf(from));
     const others = writers.filter(({ metadata }) => !mounting.some(({ pod }) => pod.metadata.uid === metadata.uid));
     const users = [
@@ -318,12 +333,19 @@ export class LocalVolumes implements VolumePlugin {
     }
   }
 
-  /** Checks and resolves the sources of a copy. They hold an application's files, so they become untrusted. */
-  async resolveSources<T extends Pick<LocalCopyPaths, "from" | "isResolved">>(directories: readonly T[]): Promise<T[]> {
+  /**
+   * Checks and resolves the sources of a copy. They hold an application's files, so they become untrusted.
+   *
+   * @param allowsImport for an atomic snapshot, which gets all of the files from before an import or all from after it
+   */
+  async resolveSources<T extends Pick<LocalCopyPaths, "from" | "isResolved">>(
+    directories: readonly T[],
+    { allowsImport = false } = {},
+  ): Promise<T[]> {
     const { paths } = this.#options;
     const resolved: T[] = [];
     for (const directory of directories) {
-      if (this.#locks.get(directory.from) === "import") this.#throwIfLocked(directory.from);
+      if (!allowsImport && this.#locks.get(directory.from) === "import") this.#throwIfLocked(directory.from);
       await paths.check(directory.from);
       const { path: from, isResolved } = await paths.resolve(directory.from);
       await paths.distrust(from);

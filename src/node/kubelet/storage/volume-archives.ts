@@ -92,6 +92,7 @@ export class VolumeArchives {
     if (action !== "export") {
       // Marks the volume as used, so that its directory is never recreated empty.
       await inventory.publish();
+      cleanup.use(local.guardPool(basename(path), abort));
       cleanup.defer(() => inventory.refresh());
       cleanup.defer(() => this.#discard(siblingPath(path, "partial")));
     }
