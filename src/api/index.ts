@@ -12,6 +12,7 @@ export type {
   LiveObject,
   WatchEventType,
 } from "./meta/object.ts";
+export { compareByCreationTime } from "./meta/creation-order.ts";
 export { kubernetesRelease, kubernetesTag } from "./release.ts";
 export { groupVersion } from "./meta/object.ts";
 export * from "./meta/conditions.ts";

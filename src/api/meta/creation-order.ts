@@ -1,4 +1,4 @@
-import type { KubeObject } from "#api/index.ts";
+import type { KubeObject } from "./object.ts";
 
 /** Sorts oldest first. Timestamps have one-second resolution, so namespace and name break ties. */
 export function compareByCreationTime({ metadata: a }: KubeObject, { metadata: b }: KubeObject): number {

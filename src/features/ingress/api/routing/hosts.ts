@@ -6,8 +6,8 @@
  * wildcard's owner. A wildcard for a top-level domain keeps none, unless an administrator created its HostClaim.
  * Otherwise the first tenant to use `*.com` would lock out everyone else.
  */
+import { compareByCreationTime } from "#api/index.ts";
 import { automaticClaimLabel, type HostClaim } from "../kinds/host-claim.ts";
-import { compareByCreationTime } from "./age.ts";
 
 /** One object's use of a host. Wildcards are written as `*.example.com`. */
 export interface HostnameUsage {

@@ -1,7 +1,6 @@
 /** Evaluates BackendTLSPolicies (GEP-1897), which configure TLS from Gateways to Service ports. Pure. */
-import { keyOf } from "#api/index.ts";
+import { compareByCreationTime, keyOf } from "#api/index.ts";
 import type { BackendTlsPolicy, Gateway } from "../../kinds/gateway-api.ts";
-import { compareByCreationTime } from "../age.ts";
 import type { BackendTls, DataReference, RouteBackend } from "../route.ts";
 import { caReferenceOf, type PlannedCondition, plannedCondition, type GatewayInput } from "./input.ts";
 

@@ -1,7 +1,6 @@
 /** Computes the routes of all Gateways, and the status of each Gateway API object. Pure. */
-import { keyOf } from "#api/index.ts";
+import { compareByCreationTime, keyOf } from "#api/index.ts";
 import type { Gateway, GatewayRoute, ParentReference, RouteKind } from "../../kinds/gateway-api.ts";
-import { compareByCreationTime } from "../age.ts";
 import { secretForHost } from "../certificates.ts";
 import { hostConflictMessage, type HostOwners, type HostnameUsage } from "../hosts.ts";
 import { areIdentical } from "../reuse.ts";

@@ -5,9 +5,8 @@
  * cannot be served stays in the table and returns 503, so that its requests do not fall through to a less protected
  * rule.
  */
-import { keyOf } from "#api/index.ts";
+import { compareByCreationTime, keyOf } from "#api/index.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
-import { compareByCreationTime } from "../age.ts";
 import { annotationsOfIngress } from "../annotations/read.ts";
 import { hostConflictMessage, type HostOwners, wildcardOf } from "../hosts.ts";
 import type { Route, RouteCertificate, RouteFilters, RouteProblem, Routes, WeightedBackend } from "../route.ts";
