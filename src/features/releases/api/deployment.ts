@@ -5,7 +5,7 @@
  */
 import { changeCauseAnnotation, mixedReleaseAnnotation, restartedAtAnnotation } from "#api/application/index.ts";
 import { undefinedIfNotFound } from "#api/client/index.ts";
-import { type Draft, isReason, type KubeObject, podTemplateOf } from "#api/index.ts";
+import { compareByCreationTime, type Draft, isReason, type KubeObject, podTemplateOf } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import { cloneJson, equalJson } from "#lib/base/index.ts";
 import {
@@ -118,9 +118,14 @@ export function findRisks(state: ApplicationState, declaration: Declaration): re
   const accepted = isRollback ? completed.slice(0, present.some(isWorkload) ? 0 : 1) : completed;
   const releases = accepted.map(({ manifests = [] }) => manifests);
   const missing = (state.history.at(-1)?.manifests ?? []).filter((each) => !findObject(present, each));
+  // Of two Ingresses with the same host and path, the older one serves the requests.
+  const byAge = [...neighbors, ...present].toSorted(compareByCreationTime).map(kindNameKey);
+  const rankOf = (object: KubeObject) => byAge.indexOf(kindNameKey(object)) + 1 || byAge.length + 1;
+  const ingressesOf = (objects: readonly KubeObject[]) =>
+    objects.filter(({ kind }) => kind === "Ingress").sort((a, b) => rankOf(a) - rankOf(b));
   return [
     ...volumeRisksOf({ ...declaration, before, after, releases, removed: removedManifestsOf(state) }),
-    ...routeRisksOf(before, after, [...missing, ...settings.removedRoutes]),
+    ...routeRisksOf(ingressesOf(before), ingressesOf(after), [...missing, ...settings.removedRoutes]),
   ];
 }
 

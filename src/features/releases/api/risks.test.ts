@@ -144,6 +144,12 @@ describe("routes", () => {
       [open, route("a.test/admin", password, "web", "Exact")],
       "route a.test/admin",
     ],
+    [
+      "an exact path that falls through to an open prefix",
+      [open, route("a.test/", password, "web", "Exact")],
+      [open],
+      "route a.test/",
+    ],
     ["an open host for another service", [locked], [locked, route("b.test/", {}, "blog")], ""],
     ["a deleted route that returns open", [], [open], "route a.test/", [open, locked]],
     ["a deleted route that returns open on another host", [], [route("b.test/")], "route b.test/", [open, locked]],

@@ -27,7 +27,11 @@ const protections = {
 export const isProtectedRoute = (object: KubeObject): boolean =>
   object.kind === "Ingress" && settingOf(object, ...Object.values(protections).flat()) !== undefined;
 
-/** @param removed Ingresses that are gone, oldest first. They count where no live route serves the same requests. */
+/**
+ * All lists have the oldest Ingress first.
+ *
+ * @param removed Ingresses that are gone. They count where no live route serves the same requests.
+ */
 export function routeRisksOf(
   before: readonly KubeObject[],
   after: readonly KubeObject[],
@@ -89,13 +93,13 @@ const routesOf = (objects: readonly KubeObject[]): readonly Route[] =>
     ),
   );
 
-/** As in the proxy, the most specific host wins, and then the longest path. */
+/** As in the proxy, the most specific host wins, then an exact path, then the longest path, and then the first route. */
 function findRoute(routes: readonly Route[], { host, path }: Pick<Route, "host" | "path">): Route | undefined {
   const hosts = [host, host.replace(/^[^.]+/, "*"), ""];
   const best = hosts.find((each) => routes.some((route) => route.host === each));
   return routes
     .filter((route) => route.host === best && (route.isExact ? route.path === path : path.startsWith(route.path)))
-    .sort((a, b) => b.path.length - a.path.length)[0];
+    .sort((a, b) => Number(b.isExact) - Number(a.isExact) || b.path.length - a.path.length)[0];
 }
 
 function lostProtectionsOf(old: KubeObject, next: KubeObject): readonly string[] {
