@@ -11,6 +11,7 @@ import {
   readApplicationState,
   rollBackFailedRelease,
 } from "#features/releases/api/index.ts";
+import { temporaryDirectory } from "#lib/base/io.ts";
 import { agent } from "./agent.ts";
 import { cluster, deploy, Project, useCluster } from "./project.ts";
 
@@ -288,6 +289,48 @@ test("a route that was opened on purpose causes no further question", async () =
   await project.up({ web }, { acceptedRisks: "all" });
   await project.down();
   await project.up({ web });
+});
+
+const routeWith = (host: string, ranges?: string) => ({
+  "traefik.http.routers.site.rule": `Host(\`${host}\`)`,
+  ...(ranges && {
+    "traefik.http.routers.site.middlewares": "office",
+    "traefik.http.middlewares.office.ipallowlist.sourcerange": ranges,
+  }),
+});
+
+test("removing an orphan asks first if its protected route has hidden a newer, open one", async () => {
+  const project = await deploy({ web: { expose: [80], labels: routeWith("renamed.localhost", "10.0.0.0/8") } });
+  await cluster.clock.advance("2s");
+  const app = { expose: [80], labels: routeWith("renamed.localhost") };
+  await project.up({ app });
+  await expect(project.up({ app }, { orphans: "remove" })).rejects.toThrow("is served without its allow list");
+});
+
+test("a partial up warns if it leaves out a change to another service's protection", async () => {
+  const fileOf = (ranges: string) => ({ db: {}, web: { expose: [80], labels: routeWith("part.localhost", ranges) } });
+  const project = await deploy(fileOf("10.0.0.0/8"));
+  await project.up(fileOf("10.0.0.0/8"), { services: ["db"] });
+  expect(project.warnings).toEqual([]);
+  await project.up(fileOf("10.1.0.0/16"), { services: ["db"] });
+  expect(project.warnings).toEqual([expect.stringContaining('run "agent compose up -d web"')]);
+});
+
+test("up asks before it takes a host from a variable that another user may have stored", async () => {
+  const project = await deploy({ web: {} });
+  using directory = temporaryDirectory("kubun-host-");
+  const path = `${directory.path}/compose.yaml`;
+  const web = { image: "app", expose: [80], "x-kubun": { host: "${DOMAIN}" } };
+  await Bun.write(path, JSON.stringify({ services: { web } }));
+  const compose = (words: string, code = 0) =>
+    agent(`compose -f ${path} -p shop -n ${project.namespace} ${words}`, code);
+  await compose("env set DOMAIN=own.localhost");
+  await compose("up -d");
+  await edit(project, "create rolebinding tenant --clusterrole edit --user tenant");
+  await compose("up -d");
+  await compose("env set DOMAIN=*.example.com");
+  expect(await compose("up -d", 1)).toContain("is applied for *.example.com with your permissions");
+  await compose("up -d --yes");
 });
 
 test("a rollback leaves a service on the node of its claim", async () => {

@@ -73,6 +73,19 @@ test("a build belongs to its project, and the later of a build and a load wins",
   await expect(load(built, "1")).rejects.toThrow("does not exist");
 });
 
+test("a build also stands in for its image while no profile enables the service that builds it", async () => {
+  const project = await deploy({ web: {} });
+  const built = builtImageNameOf(releaseContextOf(project.begin()), "acme/shop");
+  await load(built, "1");
+  using directory = temporaryDirectory("kubun-build-");
+  const path = `${directory.path}/compose.yaml`;
+  const services = { builder: { build: ".", image: "acme/shop", profiles: ["build"] }, web: { image: "acme/shop" } };
+  await Bun.write(path, JSON.stringify({ services }));
+  // No node has the build, and the registry's image must not replace it.
+  const output = await agent(`compose -f ${path} -p shop -n ${project.namespace} up -d`, 1);
+  expect(output).toContain(`does not have the image ${built}@${digestOf("1")}`);
+});
+
 test("a tenant's image or pin does not stand in for a service without build", async () => {
   const file = { db: { image: "postgres:16" } };
   const project = await deploy(file);

@@ -164,6 +164,18 @@ describe("up", () => {
     expect(project.warnings).toEqual([]);
   });
 
+  test("refuses a class to which no volume can be converted, and warns a user who cannot check a conversion", async () => {
+    const project = await deploy({ db });
+    project.dataSettings = { storageClass: "fast" };
+    await expect(project.up({ db })).rejects.toThrow("use a volume with another name");
+    project.dataSettings = { storageClass: "replicated" };
+    project.intercept = (line) =>
+      line.startsWith("GET persistentvolumes/") &&
+      Response.json({ kind: "Status", code: 403, reason: "Forbidden" }, { status: 403 });
+    await project.up({ db });
+    expect(project.warnings).toEqual([expect.stringContaining("only if an administrator has run")]);
+  });
+
   test("advises deleting a claim with the wrong class if it has no volume yet", async () => {
     const project = new Project();
     project.dataSettings = { storageClass: "typo" };

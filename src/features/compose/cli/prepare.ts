@@ -92,13 +92,13 @@ export async function prepareProject(
     await connection.perform("pulling", (own) => pullProjectImages(quietIf(options.quietPull, own), pulled));
   }
   if (built.length + pulled.length === 0) return granted;
-  const images = await readProjectPins(handle, project);
+  const images = await readProjectPins(handle, loaded.withAllProfiles);
   for (const [image, digest] of digests) images.useBuild(image, digest);
   return granted.retarget({ images });
 }
 
 async function convertFor(handle: ProjectHandle, loaded: LoadedProject, oneOff?: string) {
-  const survey = await readClusterInventory(handle, loaded.project);
+  const survey = await readClusterInventory(handle, loaded.withAllProfiles);
   return {
     survey,
     conversion: convertProject(loaded, localFiles, { ...survey, oneOff, nodeWithPath: nodeFinder(survey) }),

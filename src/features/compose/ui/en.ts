@@ -24,7 +24,7 @@ export const composeEnglish = {
       `Switch ${path} in ${name} from ${from} to ${to}. The old data is kept, but not copied.`,
     route: (name, items) => `Serve ${name} without its ${items.join(", ")}.`,
     host: (name, items) =>
-      `Apply the Ingress ${name} for ${items.join(", ")} with your permissions. Other users of the namespace can edit its releases.`,
+      `Apply the Ingress ${name} for ${items.join(", ")} with your permissions. Other users of the namespace can edit its releases and stored variables.`,
     secret: (name, items) => `Revert ${items.join(", ")} in ${name}. An old password or key may no longer be valid.`,
     image: (name, items) => `Change the image of ${name}. It may not be able to read the data in ${items.join(", ")}.`,
   } satisfies Record<Risk["type"], (name: string, items: readonly string[]) => string>,

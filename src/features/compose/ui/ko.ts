@@ -23,7 +23,7 @@ export const composeKorean: typeof composeEnglish = {
       `${name}의 ${path} 데이터를 전환합니다(${from} → ${to}). 기존 데이터는 보존되지만 복사되지 않습니다.`,
     route: (name, items) => `${name} 경로를 보호(${items.join(", ")}) 없이 공개합니다.`,
     host: (name, items) =>
-      `인그레스 ${name}(${items.join(", ")})을 내 권한으로 적용합니다. 네임스페이스의 다른 사용자도 릴리스를 수정할 수 있습니다.`,
+      `인그레스 ${name}(${items.join(", ")})을 내 권한으로 적용합니다. 네임스페이스의 다른 사용자도 릴리스와 저장된 변수를 수정할 수 있습니다.`,
     secret: (name, items) =>
       `${name}의 ${items.join(", ")} 값을 되돌립니다. 이전 비밀번호나 키는 더 이상 유효하지 않을 수 있습니다.`,
     image: (name, items) =>

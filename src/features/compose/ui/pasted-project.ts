@@ -76,8 +76,8 @@ export async function planDeployment(
   const projectRef = { project: projectName, namespace: namespace ?? toDnsLabel(projectName) };
   const reading = handleOf(projectRef);
   const { loaded, files } = loadPastedProject(pasted, await readStoredVariables(reading));
-  const { project } = loaded;
-  const [survey, opened] = await Promise.all([readClusterInventory(reading, project), openProject(reading)]);
+  const { project, withAllProfiles } = loaded;
+  const [survey, opened] = await Promise.all([readClusterInventory(reading, withAllProfiles), openProject(reading)]);
   const conversion = convertProject(loaded, files, survey);
   for (const [name, service] of Object.entries(project.services)) {
     if (service.build && !survey.images.isLoaded(serviceImageOf({ project, name, service })))
@@ -94,7 +94,7 @@ export async function planDeployment(
     const orphans = removesOrphans ? "remove" : "warn";
     await prepareNamespace(handle, conversion, { isLocal: namespace === undefined, services });
     // Another deployment may have run since the review.
-    const current = conversion.retarget(await readClusterInventory(handle, project));
+    const current = conversion.retarget(await readClusterInventory(handle, withAllProfiles));
     const [outcome] = await Promise.allSettled([
       up(handle, current, {
         services,

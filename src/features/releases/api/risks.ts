@@ -13,7 +13,7 @@ export interface Risk {
    * | `detach` | workload | path, volume | the workload stops using its data |
    * | `replace` | workload | path, old and new volume | the path leads to other data |
    * | `route` | host and path | protections | the route loses these protections |
-   * | `host` | Ingress | hosts | a rollback applies routes that another user may have written |
+   * | `host` | Ingress | hosts | a release or a stored variable of another user may have chosen these hosts |
    * | `secret` | workload or Secret | variables | a rollback reverts a value that may have been revoked |
    * | `image` | workload | paths | a rollback opens data that newer code may have migrated |
    */
@@ -36,7 +36,7 @@ export function describeRisk({ type, name, items }: Risk): string {
     detach: `${name} no longer mounts ${from} at ${path}; that data is kept, but nothing copies it`,
     replace: `${name}: the data at ${path} would change from ${from} to ${to}; the old data is kept, but not copied`,
     route: `${name} is served without its ${list}`,
-    host: `the Ingress ${name} is applied for ${list} with your permissions; other users of the namespace can edit its releases`,
+    host: `the Ingress ${name} is applied for ${list} with your permissions; other users of the namespace can edit its releases and stored variables`,
     secret: `${name} reverts ${list}; an old password or key may no longer be valid`,
     image: `${name} opens its data in ${list} with another image, which may not be able to read it`,
   }[type];

@@ -1,14 +1,11 @@
 /** A rollback deploys an older release. It needs no source files, changes no volume, and reruns no migration. */
-import { resourceReferences } from "#api/client/index.ts";
 import {
   findDeletedPodDependencies,
   type Draft,
-  isReason,
   type KubeObject,
   type PodDependency,
   podTemplateOf,
 } from "#api/index.ts";
-import { mayHaveHadTenant } from "#api/kubun/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { cloneJson, errorMessage } from "#lib/base/index.ts";
@@ -44,7 +41,7 @@ import {
 import { persistentMountsOf } from "./persistent-mounts.ts";
 import { requireImages } from "./require-images.ts";
 import { type AcceptedRisks, describeRisk, type Risk, rollbackRisksOf } from "./risks.ts";
-import { hostRisksOf } from "./route-risks.ts";
+import { findHostRisks } from "./host-risks.ts";
 import { contentHashOf } from "./settings.ts";
 
 export interface RollbackOptions {
@@ -178,25 +175,6 @@ export async function rollBackFailedRelease(application: ManagedApplication): Pr
   const marked = [...rejected, ...workloads].slice(0, 1).map(({ manifest }) => manifest);
   await markMixedRelease(application, marked, String(number));
   return `The rollback to release ${number} ${cause}\nTo review it, run "${application.commands.rollback} ${number}".`;
-}
-
-/** Admission trusts an administrator with any host, but whoever may edit the namespace can write its releases. */
-async function findHostRisks(
-  { client, namespace }: ManagedApplication,
-  manifests: readonly KubeObject[],
-  present: readonly KubeObject[],
-): Promise<readonly Risk[]> {
-  const risks = hostRisksOf(manifests, present);
-  if (risks.length === 0) return [];
-  try {
-    const { items } = await client.list(resourceReferences.roleBindings, { namespace });
-    const { labels } = (await client.get(resourceReferences.namespaces, { name: namespace })).metadata;
-    return mayHaveHadTenant(labels, items) ? risks : [];
-  } catch (error) {
-    // The caller is a tenant, whose hosts admission checks.
-    if (isReason(error, "Forbidden")) return [];
-    throw error;
-  }
 }
 
 function undefinedIfDamaged(error: unknown): undefined {

@@ -23,7 +23,7 @@ import type { ConvertedMount } from "./mounts.ts";
 import { type HostCheckout, hostCheckoutOf } from "./bind-mounts.ts";
 import { warnOfHostAccess } from "./host-access.ts";
 
-export interface ConvertedProject {
+export interface ConvertedProject extends Pick<LoadedProject, "hasStoredHosts"> {
   readonly project: Project;
   readonly namespace: string;
   /** Objects that do not belong to a single service. */
@@ -105,6 +105,7 @@ export function convertProject(
     ),
     project,
     disabled,
+    hasStoredHosts: loaded.hasStoredHosts,
     namespace: target.namespace,
     historyLimit: historyLimitOf(project, notes),
     shared: networkPoliciesOf(context),

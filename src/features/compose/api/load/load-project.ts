@@ -26,6 +26,7 @@ import {
   type Environments,
   findImplicitUses,
   guardBranches,
+  isHostUse,
   isStoredIn,
   mayBeStored,
 } from "./stored-uses.ts";
@@ -51,6 +52,10 @@ export interface LoadRequest {
 
 export interface LoadedProject {
   readonly project: Project;
+  /** Has the disabled services too, but not their env files. */
+  readonly withAllProfiles: Project;
+  /** Whether a stored variable has supplied the host name of a route. */
+  readonly hasStoredHosts: boolean;
   readonly directory: string;
   readonly environment: Environment;
   /** Omits the stored variables, so it is safe to start a process with it. */
@@ -106,6 +111,8 @@ export function loadProject(request: LoadRequest): LoadedProject {
   notes.check();
   return {
     project: withoutUnusedResources(project),
+    withAllProfiles: whole,
+    hasStoredHosts: loader.hasStoredHosts,
     directory,
     environment,
     localEnvironment,
@@ -184,6 +191,7 @@ class Loader {
   readonly relativePaths = new Set<string>();
   readonly templates = new Map<string, readonly string[]>();
   readonly origins: VariableOrigins;
+  hasStoredHosts = false;
   readonly #request: LoadRequest;
   readonly #budget = new LoadBudget();
   readonly #documents = new Map<string, readonly YamlDocument[]>();
@@ -277,6 +285,7 @@ class Loader {
     const variablesAt = (at: YamlPath): Variables => {
       const onUse = (name: string): void => {
         usedAt.set(at.join("\n"), [...new Set(usedAt.get(at.join("\n"))).add(name)]);
+        this.hasStoredHosts ||= isHostUse(at) && isStoredIn(scope, name);
         if (isPersonalVariable(name) && Object.hasOwn(origins.shell, name) && !at.includes("volumes"))
           notes.warn(at, `${name} comes from your shell, so another user or sudo deploys another value`);
       };

@@ -50,6 +50,10 @@ export function mayBeStored(file: JsonObject, at: YamlPath, name: string): boole
   }
 }
 
+/** Reports whether a stored variable that is allowed at `at` supplies a host name. */
+export const isHostUse = ([section, , key]: YamlPath): boolean =>
+  section === "services" && (key === "labels" || key === "deploy" || key === "x-kubun");
+
 /** Such a key holds YAML anchors, whose aliases are checked where they are used. */
 const isIgnoredExtension = (key: string | number | undefined): boolean =>
   typeof key === "string" && key.startsWith("x-") && key !== "x-kubun";

@@ -55,7 +55,7 @@ export async function readClusterInventory(handle: ProjectHandle, project?: Proj
   };
 }
 
-/** A build stands in only for the image of a service that has `build`. */
+/** A build stands in only for the image of a service that has `build`, so `project` must include all profiles. */
 export function readProjectPins(handle: ProjectHandle, project: Project | undefined): Promise<ImagePins> {
   const built = Object.entries(project?.services ?? {}).flatMap(([name, service]) =>
     service.build ? serviceImageOf({ project: project!, name, service }) : [],

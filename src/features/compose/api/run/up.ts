@@ -7,13 +7,18 @@
 import { ensureNamespace, undefinedIfNotFound } from "#api/client/index.ts";
 import type { KubeObject, Manifest } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
+import type { Secret } from "#api/types/core.v1.ts";
 import {
   type AcceptedRisks,
   type ApplicationState,
   type Declaration,
+  findHostRisks,
+  findObject,
   findRisks,
+  hostRisksOf,
   isClaim,
   isImmutableConfig,
+  isProtectedRoute,
   isWorkload,
   kindNameKey,
   planRelease,
@@ -28,6 +33,7 @@ import {
   rollBackFailedRelease,
   volumeRisksOf,
 } from "#features/releases/api/index.ts";
+import { equalJson } from "#lib/base/index.ts";
 import { anonymousClaimsOf } from "../convert/anonymous-volumes.ts";
 import { type ConvertedProject, objectsInApplyOrder } from "../convert/convert.ts";
 import { isAwaitedToComplete, type Workload } from "../convert/workload.ts";
@@ -95,9 +101,9 @@ export async function up(
   const operation = { handle, observer: new ProjectObserver(handle), before, timeoutSeconds: options.timeoutSeconds };
   const conversion = await complete(operation, given, options);
   for (const warning of conversion.warnings) if (!given.warnings.includes(warning)) handle.warn(warning);
-  const { state, names, plan } = await planUp(operation, conversion, options);
+  const { state, names, plan, hostRisks } = await planUp(operation, conversion, options);
   const { acceptedRisks = [] } = options;
-  requireAccepted(oneOffRisksOf(state, conversion, options), acceptedRisks);
+  requireAccepted([...oneOffRisksOf(state, conversion, options), ...hostRisks], acceptedRisks);
   const failed: string[] = [];
   const outcome = await plan
     .apply(acceptedRisks, async (rollout) => {
@@ -124,9 +130,11 @@ export async function findUpRisks(
   options: UpOptions,
 ): Promise<readonly Risk[]> {
   const state = await readApplicationState(releaseContextOf(handle));
+  const { declaration } = declare(state, conversion, options);
   return [
-    ...findRisks(state, declare(state, conversion, options).declaration),
+    ...findRisks(state, declaration),
     ...oneOffRisksOf(state, conversion, options),
+    ...(conversion.hasStoredHosts ? await findHostRisks(handle, declaration.applied, state.present) : []),
   ];
 }
 
@@ -169,7 +177,8 @@ export async function previewUp(
   options: UpOptions,
 ): Promise<UpPreview> {
   const before = await takeProjectSnapshot(handle);
-  const { changes, risks, edits } = (await planUp({ handle, before }, conversion, options)).plan;
+  const { plan, hostRisks } = await planUp({ handle, before }, conversion, options);
+  const { changes, risks, edits } = plan;
   const running = before.workloads.filter((each) => !isServiceDown(before, each));
   const starts = options.services.filter((name) => !running.some((each) => composeServiceOf(each) === name));
   const restarts: string[] = [];
@@ -179,7 +188,7 @@ export async function previewUp(
     if (isChanged || options.recreated?.includes(service) || restartsWithDependency(workload, [...starts, ...restarts]))
       restarts.push(service);
   });
-  return { changes, restarts, starts, risks, edits };
+  return { changes, restarts, starts, risks: [...risks, ...hostRisks], edits };
 }
 
 /** Checks the project against the cluster, and describes the release. Changes nothing. */
@@ -198,7 +207,29 @@ async function planUp(
   const plan = await planRelease(application, state, { ...declaration, problems });
   if ((options.orphans ?? "warn") === "warn") warnOfOrphans(handle, conversion, before);
   if (plan.changes.length > 0) warnOfReplacedRelease(handle, state.history.at(-1)?.release, options.source);
-  return { state, names, plan };
+  for (const name of servicesWithUnappliedProtection(conversion, state.present, declaration.applied))
+    handle.warn(
+      `the files change how the routes of ${name} are protected; to apply that, run "agent compose up -d ${name}"`,
+    );
+  const hostRisks = conversion.hasStoredHosts ? await findHostRisks(handle, declaration.applied, state.present) : [];
+  return { state, names, plan, hostRisks };
+}
+
+/** A route belongs to its backend, although the labels of any service can protect it. Pure. */
+function servicesWithUnappliedProtection(
+  { services }: ConvertedProject,
+  present: readonly KubeObject[],
+  applied: readonly KubeObject[],
+): readonly string[] {
+  const dataOf = (secret: KubeObject | undefined) => (secret as Manifest<Secret> | undefined)?.data;
+  return [...services].flatMap(([name, { workload, objects }]) => {
+    if (findObject(applied, workload) || !findObject(present, workload)) return [];
+    const routes = objects.filter(isProtectedRoute);
+    const named = routes.flatMap(({ metadata }) => Object.values(metadata.annotations ?? {}));
+    const secrets = objects.filter(({ kind, metadata }) => kind === "Secret" && named.includes(metadata.name!));
+    const hasNewSecret = secrets.some((each) => !equalJson(dataOf(each), dataOf(findObject(present, each))));
+    return hasNewSecret || hostRisksOf(routes, present).length > 0 ? [name] : [];
+  });
 }
 
 /** `names` are the services whose objects are applied. Pure. */
