@@ -161,6 +161,26 @@ describe.skipIf(cannotRun(skipReason, noBtrfs))("replicated volumes on two nodes
     await eventually("the pools have no snapshots", areGone, waitMs);
   });
 
+  step("a cluster that is recovered from before a volume existed keeps the standby's copy", async () => {
+    const { m1 } = machines;
+    await machines.local(m1, "snapshot", "save");
+    await machines.cli("apply", "-f", join(machines.directory, "db.json"));
+    await untilCurrent();
+    const [first] = await machines.rowsOf("log");
+    await machines.untilCopied();
+    const listVolumes = () => machines.json<VolumeListRow[]>("volume", "list");
+    const { directory } = (await listVolumes()).find(({ claim, volume }) => claim === "default/log" && volume)!;
+    await m1.signal("SIGTERM");
+    await m1.sh(`rm -r ${m1.dataDirectory}/member`);
+    await machines.local(m1, "recover", "--yes", "--missing-nodes", "keep");
+    await m1.start();
+
+    const findCopy = async () => (await listVolumes()).find((row) => row.directory.startsWith(`${directory}.`));
+    const copy = await eventually("the copy is a directory", findCopy, waitMs);
+    expect(copy).toMatchObject({ node: standby.name, state: "Unknown" });
+    expect(await standby.sh(`cat ${poolOf(standby)}/volumes/${copy.directory}/rows`)).toStartWith(`${first}\n`);
+  });
+
   step("a reset keeps the pool unless it deletes the volumes", async () => {
     const { m2 } = machines;
     await m2.signal("SIGTERM");
