@@ -51,6 +51,7 @@ export { podSummary } from "./kinds/core/v1/pod/columns.ts";
 export type { PodSummary } from "./kinds/core/v1/pod/columns.ts";
 export {
   isNodeReady,
+  isNodeSilent,
   type KubeletEndpoint,
   kubeletEndpointOf,
   kubeletPortDefault,

@@ -5,7 +5,7 @@
  * @see k8s.io/kubernetes/pkg/controller/nodelifecycle
  */
 import { resourceReferences } from "#api/client/index.ts";
-import { findCondition, isNodeReady, semanticallyEqual } from "#api/index.ts";
+import { isNodeReady, isNodeSilent, semanticallyEqual } from "#api/index.ts";
 import { isShutDown, nodeLeaseNamespace } from "#api/kubun/index.ts";
 import type { Node, NodeCondition, Taint } from "#api/types/core.v1.ts";
 import { staleCacheRequeueMs, defineController, eventPermission, watch } from "../controller.ts";
@@ -100,7 +100,7 @@ export const nodeLifecycleController = defineController({
         if (!current) return undefined;
 
         const nowMs = clock.now();
-        const isUnknown = findCondition(current.status?.conditions, "Ready")?.status === "Unknown";
+        const isUnknown = isNodeSilent(current);
         const isDisrupted = !isNodeReady(current) && (isAwaitingReconnect(current, silence) || disruption.isPresent());
         const declaredLost = isNodeDeclaredLost({ node: current, silent, isDisrupted, nowMs });
         const taints = plannedTaints(current, { isDeclaredLost: declaredLost, nowMs });

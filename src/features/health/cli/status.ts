@@ -5,10 +5,10 @@
 import { accessSync, constants } from "node:fs";
 import { hostname } from "node:os";
 import {
-  findCondition,
   formatHumanDuration,
   internalAddressOf,
   isConditionTrue,
+  isNodeSilent,
   isReason,
   podSummary,
 } from "#api/index.ts";
@@ -413,8 +413,7 @@ function podNetworkOf(node: Node, nodeNames?: ReadonlySet<string>): Pick<NodeSta
  * so it counts as running only while that node responds.
  */
 export function summarizePods(pods: readonly Pod[], nodes: readonly Node[]): ClusterStatus["pods"] {
-  const isSilent = ({ status }: Node) => findCondition(status?.conditions, "Ready")?.status === "Unknown";
-  const silent = new Set<string | undefined>(nodes.filter(isSilent).map(({ metadata }) => metadata.name));
+  const silent = new Set<string | undefined>(nodes.filter(isNodeSilent).map(({ metadata }) => metadata.name));
   const isRunning = (pod: Pod) =>
     pod.status?.phase === "Running" && !isSuspended(pod) && !silent.has(pod.spec.nodeName);
   const live = pods.filter((pod) => pod.status?.phase !== "Succeeded" && pod.status?.phase !== "Failed");

@@ -1,11 +1,15 @@
 /** Reads kubelet information from a Node's status. This file also runs in browsers. */
-import { isConditionTrue } from "#api/meta/conditions.ts";
+import { findCondition, isConditionTrue } from "#api/meta/conditions.ts";
 import { internalAddressOf } from "#api/meta/ip-families.ts";
 import type { Node } from "#api/types/core.v1.ts";
 
 /** Returns false for a node that does not exist. */
 export const isNodeReady = (node: Node | undefined): node is Node & Required<Pick<Node, "status">> =>
   isConditionTrue(node?.status?.conditions, "Ready");
+
+/** Reports whether the node has stopped sending heartbeats. A node that reports itself as not ready is not silent. */
+export const isNodeSilent = ({ status }: Node): boolean =>
+  findCondition(status?.conditions, "Ready")?.status === "Unknown";
 
 export interface KubeletEndpoint {
   readonly nodeName: string;

@@ -2,7 +2,7 @@
 import { managedByDeployLabel } from "#api/application/index.ts";
 import {
   controllerOf,
-  findCondition,
+  isNodeSilent,
   type KubeObject,
   podTemplateOf,
   selectorFromLabels,
@@ -127,9 +127,7 @@ export function partFinder({
     const { kind, name } = workloadOfPod(pod);
     return `${pod.metadata.namespace}/${kind}/${name}`;
   });
-  const silentNodes = nodes
-    .filter(({ status }) => findCondition(status?.conditions, "Ready")?.status === "Unknown")
-    .map(({ metadata }) => metadata.name);
+  const silentNodes = nodes.filter(isNodeSilent).map(({ metadata }) => metadata.name);
   return (resource: Resource, workload: Workload): ApplicationService => {
     const { namespace, name = "" } = workload.metadata;
     const own =

@@ -1,6 +1,6 @@
 /** Polls a project's state on behalf of all services that are waiting for something. */
 import { type Client, resourceReferences } from "#api/client/index.ts";
-import { findCondition, isReason } from "#api/index.ts";
+import { isNodeSilent, isReason } from "#api/index.ts";
 import type { Event, Pod, Service } from "#api/types/core.v1.ts";
 import { type Clock, sleep, untilAborted } from "#lib/base/index.ts";
 import type { Workload } from "../convert/workload.ts";
@@ -62,9 +62,7 @@ export async function takeProjectSnapshot(
 
 async function findSilentNodes(client: Client): Promise<readonly string[]> {
   const { items } = await client.list(resourceReferences.nodes).catch(emptyIfDenied);
-  return items
-    .filter(({ status }) => findCondition(status?.conditions, "Ready")?.status === "Unknown")
-    .map(({ metadata }) => metadata.name);
+  return items.filter(isNodeSilent).map(({ metadata }) => metadata.name);
 }
 
 /** Handles the error of a list that the user may not read, or that the cluster does not serve. */

@@ -1,5 +1,5 @@
 /** Problems that nodes report about their own components. */
-import { findCondition } from "#api/index.ts";
+import { findCondition, isNodeSilent } from "#api/index.ts";
 import { componentConditionOf, componentConditionPrefix, parseDiagnoses } from "#api/kubun/index.ts";
 import {
   type ComponentProblem,
@@ -27,7 +27,7 @@ function* reportedProblems({ nodes = [], localNode }: CoreClusterState & LocalNo
   for (const node of nodes) {
     // Skip an unreachable node, whose conditions are outdated, and the local node, whose agent has just sent newer
     // data.
-    const isSilent = findCondition(node.status?.conditions, "Ready")?.status === "Unknown";
+    const isSilent = isNodeSilent(node);
     if (!isSilent && node.metadata.name !== localName) yield* publishedProblems(node);
   }
   if (localNode === undefined) return;

@@ -7,6 +7,7 @@ import {
   findCondition,
   isConditionTrue,
   isFenceable,
+  isNodeSilent,
   isPinnedToNode,
   outOfServiceTaint,
   singleWriterVolumesOf,
@@ -97,8 +98,7 @@ const isAttachedTo = ({ status }: Node, { spec }: PersistentVolume): boolean =>
 
 const isReleased = ({ spec }: Node): boolean => spec?.taints?.some(({ key }) => key === outOfServiceTaint) ?? false;
 
-const canBeReleased = (node: Node): boolean =>
-  findCondition(node.status?.conditions, "Ready")?.status === "Unknown" && !hasKeepPodsLabel(node) && !isReleased(node);
+const canBeReleased = (node: Node): boolean => isNodeSilent(node) && !hasKeepPodsLabel(node) && !isReleased(node);
 
 const unreachableSince = ({ status }: Node) => findCondition(status?.conditions, "Ready")?.lastTransitionTime;
 
