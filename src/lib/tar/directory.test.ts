@@ -52,3 +52,15 @@ test("reserves whole blocks for small files and long symlinks", async () => {
   );
   expect(Math.floor(reserved / 4096)).toBe(4);
 });
+
+test("reserves a block for each region of a sparse file, in whatever order they come", async () => {
+  using root = temporaryDirectory("tar-");
+  const sparse = { size: 2 ** 20, regions: [8, 4, 0].map((block) => ({ offset: block * 4096, length: 1 })) };
+  const read = () => streamFromChunks([Buffer.from("abc")]);
+  async function* entries() {
+    yield { type: "file", name: "a", mode: 0o644, uid: 0, gid: 0, mtime: 0, size: 3, sparse, read } as const;
+  }
+  let reserved = 0;
+  await extractDirectory(entries(), root.path, { reserve: (bytes) => (reserved += bytes) });
+  expect(Math.floor(reserved / 4096)).toBe(3);
+});

@@ -171,9 +171,11 @@ async function writeFile(
   let reservedEnd = 0;
   try {
     for await (const [position, chunk] of withFileOffsets(read() as AsyncIterable<Uint8Array>, sparse)) {
-      const start = Math.max(reservedEnd, position - (position % diskBlockBytes));
+      // Only the previous chunk's last block is known to be reserved, because a sparse file's regions may go backward.
+      const blockStart = position - (position % diskBlockBytes);
+      const start = blockStart + diskBlockBytes === reservedEnd ? reservedEnd : blockStart;
       reservedEnd = inWholeBlocks(position + chunk.length);
-      reserve(Math.max(0, reservedEnd - start));
+      reserve(reservedEnd - start);
       for (let done = 0; done < chunk.length;)
         done += fs.writeSync(fd, chunk, done, chunk.length - done, position + done);
     }
