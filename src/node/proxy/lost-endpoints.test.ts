@@ -7,6 +7,7 @@ import { MemoryInformer } from "#test/netns/memory-informer.ts";
 import { notReady, service, slice, testNode } from "#test/netns/objects.ts";
 import { liveMeta } from "#test/support/live-objects.ts";
 import type { Dataplane } from "./dataplane.ts";
+import { pendingResetsMax } from "./lost-endpoints.ts";
 import { createProxy } from "./proxy.ts";
 
 const nodeWith = (status: "True" | "Unknown", effect?: "NoSchedule" | "NoExecute", bootID = "first"): Node => ({
@@ -106,5 +107,25 @@ test("a reset that fails is a problem until a retry succeeds", async () => {
   reset.mockReturnValue(1);
   await world.advance(15_000);
   expect([proxy.problems, reset.mock.calls.length]).toEqual([[], 2]);
+  await proxy.stop();
+});
+
+test("while resets fail, only the newest endpoints are remembered", async () => {
+  const reset = mock<NonNullable<Dataplane["resetConnections"]>>(() => {
+    throw new Error("operation not permitted");
+  });
+  const { world, nodes, slices, proxy } = await start(reset);
+  steps["node rebooted"]({ nodes, slices });
+  const addresses = Array.from(
+    { length: pendingResetsMax },
+    (_, i) => `10.${64 + (i >> 16)}.${(i >> 8) & 255}.${i & 255}`,
+  );
+  slices.put({ ...sliceOf("redis"), endpoints: addresses.map((each) => ({ addresses: [each], nodeName: "far" })) });
+  nodes.put(nodeWith("True", undefined, "third"));
+  await world.advance(2_000);
+
+  const [isLost] = reset.mock.lastCall!;
+  const isReset = (source: string) => isLost({ ...connection, reply: { ...connection.reply, source } });
+  expect([connection.reply.source, addresses[0]!, addresses.at(-1)!].map(isReset)).toEqual([false, true, true]);
   await proxy.stop();
 });

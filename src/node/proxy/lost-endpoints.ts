@@ -19,18 +19,27 @@ export interface LostEndpointsOptions {
   readonly tables: ReadonlyMap<Dataplane, RuleTable>;
 }
 
+/** An endpoint that may be lost. */
+interface PendingReset {
+  readonly serviceKey: string;
+  readonly address: string;
+  readonly nodeName: string;
+  /** The connections are then gone even if the pod is back. */
+  readonly isRebooted: boolean;
+}
+
 /** Long enough for an endpoint that moves between slices to reappear. Also the minimum interval between table scans. */
 const delayMs = 500;
 const retryMs = 15_000;
+/** Bounds the memory while the rules or the resets keep failing. It is the number of pods in the largest cluster. */
+export const pendingResetsMax = 150_000;
 
 export class LostEndpoints {
   /** Why the last reset has failed. It is retried. */
   problem: string | undefined;
   readonly #options: LostEndpointsOptions;
-  /** The node names of endpoints that may be lost, by Service key and address. */
-  readonly #suspects = new Map<string, Map<string, string>>();
-  /** By Service key, the addresses on nodes that have rebooted. Their connections are gone even if the pods are back. */
-  readonly #rebooted = new Map<string, Set<string>>();
+  /** Oldest first. An entry does not expire, because a dead connection stays open and a live one only reconnects. */
+  readonly #pending = new Map<string, PendingReset>();
   #cancel: Cancel | undefined;
 
   constructor(options: LostEndpointsOptions) {
@@ -41,31 +50,35 @@ export class LostEndpoints {
   observe(serviceKey: string, { endpoints }: EndpointSlice): void {
     for (const { nodeName, addresses } of endpoints ?? []) {
       if (nodeName === undefined || isNodeReady(this.#options.nodeOf(nodeName))) continue;
-      this.#suspects.getOrInsertComputed(serviceKey, () => new Map()).set(addresses[0]!, nodeName);
+      this.#add({ serviceKey, address: addresses[0]!, nodeName, isRebooted: false });
     }
   }
 
   observeReboot(nodeName: string, serviceKey: string, { endpoints }: EndpointSlice): void {
     for (const { addresses } of endpoints?.filter((each) => each.nodeName === nodeName) ?? [])
-      this.#rebooted.getOrInsertComputed(serviceKey, () => new Set()).add(addresses[0]!);
+      this.#add({ serviceKey, address: addresses[0]!, nodeName, isRebooted: true });
   }
 
   /** Call this after the rules have been applied, because the clients' segments must not reach a lost endpoint again. */
   resetSoon(): void {
-    if (this.#suspects.size > 0 || this.#rebooted.size > 0)
-      this.#cancel ??= this.#options.world.clock.after(delayMs, () => this.#reset());
+    if (this.#pending.size > 0) this.#cancel ??= this.#options.world.clock.after(delayMs, () => this.#reset());
   }
 
   stop(): void {
     this.#cancel?.();
   }
 
+  #add(reset: PendingReset): void {
+    const key = `${reset.serviceKey} ${reset.address}`;
+    if (!this.#pending.get(key)?.isRebooted) this.#pending.set(key, reset);
+    if (this.#pending.size > pendingResetsMax) this.#pending.delete(this.#pending.keys().next().value!);
+  }
+
   #reset(): void {
     this.#cancel = undefined;
     try {
       this.#resetConnections();
-      this.#suspects.clear();
-      this.#rebooted.clear();
+      this.#pending.clear();
       this.problem = undefined;
     } catch (error) {
       this.problem = `failed to reset the connections to pods on a lost node: ${errorMessage(error)}`;
@@ -75,17 +88,14 @@ export class LostEndpoints {
 
   #resetConnections(): void {
     const { world, nodeOf, slicesOf, tables } = this.#options;
-    const givenUp = [...this.#suspects].flatMap(([serviceKey, suspects]) => {
-      const listed = slicesOf(serviceKey).flatMap(({ endpoints }) => endpoints ?? []);
-      const byAddress = Map.groupBy(listed, ({ addresses }) => addresses[0]);
-      return [...suspects]
-        .filter(([address, nodeName]) => isGivenUp(byAddress.get(address) ?? [], nodeOf(nodeName)))
-        .map(([address]) => ({ serviceKey, address }));
+    const byService = Map.groupBy(this.#pending.values(), ({ serviceKey }) => serviceKey);
+    const lost = [...byService].flatMap(([serviceKey, pending]) => {
+      const endpoints = slicesOf(serviceKey).flatMap((slice) => slice.endpoints ?? []);
+      const listed = Map.groupBy(endpoints, ({ addresses }) => addresses[0]);
+      return pending.filter(
+        ({ address, nodeName, isRebooted }) => isRebooted || isGivenUp(listed.get(address) ?? [], nodeOf(nodeName)),
+      );
     });
-    const rebooted = [...this.#rebooted].flatMap(([serviceKey, addresses]) =>
-      Array.from(addresses, (address) => ({ serviceKey, address })),
-    );
-    const lost = [...givenUp, ...rebooted];
     if (lost.length === 0) return;
 
     // Anyone can list another namespace's pod in a slice, so only connections through the slice's own Service count.
