@@ -39,6 +39,7 @@ export interface ReportedProblem {
   readonly id: string;
   readonly code: string;
   readonly what: string;
+  readonly detail?: string;
   readonly remedy: string;
   readonly command?: string;
   readonly consequences?: readonly ReportedProblem[];

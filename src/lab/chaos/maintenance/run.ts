@@ -346,6 +346,7 @@ class Run {
         const { output } = await fleet.command(agent, words);
         if (output.includes("--yes")) await fleet.command(agent, [...words, "--yes"]);
       }
+      if (problem.code === "KubeconfigWithoutFailover") await this.#users.replaceWithoutFailover(fleet, agent, problem);
       await awaitAbsence("a false alarm, or a remedy that does not help", 3 * alarmMsMax, isSame);
       this.#remedies.push(problem.code);
     }
