@@ -64,3 +64,17 @@ test("reserves a block for each region of a sparse file, in whatever order they 
   await extractDirectory(entries(), root.path, { reserve: (bytes) => (reserved += bytes) });
   expect(Math.floor(reserved / 4096)).toBe(3);
 });
+
+test("an empty region of a sparse file refunds nothing", async () => {
+  using root = temporaryDirectory("tar-");
+  const regions = [0, 4096, 8192].flatMap((offset) => [4096, 0].map((length) => ({ offset, length })));
+  const size = 3 * 4096;
+  const read = () => streamFromChunks([Buffer.alloc(size)]);
+  async function* entries() {
+    const sparse = { size, regions };
+    yield { type: "file", name: "a", mode: 0o644, uid: 0, gid: 0, mtime: 0, size, sparse, read } as const;
+  }
+  let reserved = 0;
+  await extractDirectory(entries(), root.path, { reserve: (bytes) => (reserved += bytes) });
+  expect(Math.floor(reserved / 4096)).toBe(3);
+});

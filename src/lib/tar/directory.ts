@@ -171,6 +171,7 @@ async function writeFile(
   let reservedEnd = 0;
   try {
     for await (const [position, chunk] of withFileOffsets(read() as AsyncIterable<Uint8Array>, sparse)) {
+      if (chunk.length === 0) continue;
       // Only the previous chunk's last block is known to be reserved, because a sparse file's regions may go backward.
       const blockStart = position - (position % diskBlockBytes);
       const start = blockStart + diskBlockBytes === reservedEnd ? reservedEnd : blockStart;
