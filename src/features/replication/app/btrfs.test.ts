@@ -10,8 +10,32 @@ import { createReplicationHost } from "./btrfs.ts";
 
 const { signal } = new AbortController();
 
+const host = createReplicationHost([process.execPath, fs.realpathSync("cmd/agent/main.ts")]);
+
+/** Mounts a new file system at `directory/pool`. */
+const mountPool = (directory: string) =>
+  mustRun(["sh", "-ec", "truncate -s 200M image; mkfs.btrfs -q image; mkdir pool; mount -o loop image pool"], {
+    cwd: directory,
+  });
+
+describe.skipIf(cannotRun(noRoot, noBtrfs))("a volume", () => {
+  const directory = testDirectory();
+  beforeAll(() => mountPool(directory));
+  afterAll(() => unmountTree(directory));
+
+  test("has changed if an import has replaced it, even with files from the same transaction", async () => {
+    const pathOf = (name: string) => join(directory, "pool", name);
+    const script = `
+      btrfs subvolume create volume; btrfs subvolume create imported; sync -f .
+      echo old > volume/rows; echo new > imported/rows; sync -f .
+      btrfs subvolume snapshot -r volume snapshot`;
+    await mustRun(["sh", "-ec", script], { cwd: pathOf(".") });
+    expect(await host.hasChanged(pathOf("volume"), pathOf("snapshot"))).toBe(false);
+    expect(await host.hasChanged(pathOf("imported"), pathOf("snapshot"))).toBe(true);
+  });
+});
+
 describe.skipIf(cannotRun(noRoot, noBtrfs))("the receiver of an unchecked stream", () => {
-  const host = createReplicationHost([process.execPath, fs.realpathSync("cmd/agent/main.ts")]);
   const directory = testDirectory();
   const pool = join(directory, "pool");
   const own = join(pool, "received/a.m1/volume");
@@ -25,12 +49,7 @@ describe.skipIf(cannotRun(noRoot, noBtrfs))("the receiver of an unchecked stream
   }
 
   beforeAll(async () => {
-    const image = join(directory, "image");
-    await mustRun([
-      "sh",
-      "-ec",
-      `truncate -s 200M ${image}; mkfs.btrfs -q ${image}; mkdir ${pool}; mount -o loop ${image} ${pool}`,
-    ]);
+    await mountPool(directory);
     await host.ensureSubvolume(own);
     fs.writeFileSync(victim, "intact");
   });

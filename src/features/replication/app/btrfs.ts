@@ -7,7 +7,7 @@ import { joinHostPort, shortLine } from "#lib/base/index.ts";
 import { ProgramError, runProgram } from "#lib/base/io.ts";
 import { type Sandbox, sandboxSystemPaths } from "#lib/linux/index.ts";
 import { findHostProgram, hostSearchPath } from "#lib/linux/io.ts";
-import { changeTransactionOf, poolBlocker } from "#node/kubelet/io.ts";
+import { isCurrentSnapshot, poolBlocker } from "#node/kubelet/io.ts";
 import { primaryRoutes } from "../api/index.ts";
 import type { ReplicationHost } from "../node/index.ts";
 
@@ -38,7 +38,7 @@ export function createReplicationHost(agentCommand: readonly string[]): Replicat
   return {
     hasBtrfs: () => poolBlocker() === undefined,
     async hasChanged(subvolume, snapshot) {
-      const differs = () => changeTransactionOf(subvolume) !== changeTransactionOf(snapshot);
+      const differs = () => !isCurrentSnapshot(snapshot, subvolume);
       if (!(await exists(snapshot)) || !(await exists(subvolume)) || differs()) return true;
       await run("sync", "--file-system", subvolume);
       return differs();

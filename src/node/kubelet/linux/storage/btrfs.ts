@@ -35,15 +35,25 @@ export function canSnapshot(path: string): boolean {
 }
 
 /**
- * Returns the last transaction that changed the subvolume. A snapshot inherits it. Writes count only once they have left
- * the page cache.
+ * Returns whether the snapshot was taken from this subvolume, and after its last change. Writes count only once they have
+ * left the page cache.
  */
-export function changeTransactionOf(path: string): bigint {
+export function isCurrentSnapshot(snapshotPath: string, subvolumePath: string): boolean {
+  const taken = subvolumeInfoOf(snapshotPath);
+  const source = subvolumeInfoOf(subvolumePath);
+  // All subvolumes of a file system share its transactions, so the transaction alone does not identify the files.
+  return taken.parentUuid === source.uuid && taken.changeTransaction === source.changeTransaction;
+}
+
+function subvolumeInfoOf(path: string) {
   // struct btrfs_ioctl_get_subvol_info_args
   const info = Buffer.alloc(504);
-  const ctransidOffset = 344;
   ioctlDirectory(path, requests.subvolumeInfo, info);
-  return info.readBigUInt64LE(ctransidOffset);
+  return {
+    uuid: info.toString("hex", 296, 312),
+    parentUuid: info.toString("hex", 312, 328),
+    changeTransaction: info.readBigUInt64LE(344),
+  };
 }
 
 /** Unlike statfs(2), this counts the writes that are still in the page cache, which can be gigabytes. */
