@@ -16,6 +16,8 @@ export interface LocalDirectory {
   readonly capacityBytes?: number;
   /** The PersistentVolume whose files these were until an import replaced them. Cleared when a pod mounts them. */
   readonly setAsideFrom?: string | undefined;
+  /** Set if the directory was made from a standby's copy, which has the writes before this time. Cleared likewise. */
+  readonly copyTime?: string | undefined;
   /** The node stops the directory's pods when it loses contact with the servers, and withdraws this before it ceases to. */
   readonly fenced?: boolean | undefined;
 }
@@ -30,6 +32,7 @@ const directory = objectProperty(
     claim: { type: "string", maxLength: 317, description: "The claim through which a pod last mounted the directory." },
     capacityBytes: countProperty,
     setAsideFrom: { type: "string", maxLength: 253, description: "The volume that had these files before an import." },
+    copyTime: { type: "string", maxLength: 20, description: "The time of the standby copy that these files are." },
     fenced: { type: "boolean", description: "Whether the node stops the directory's pods when it loses the servers." },
   },
   ["kind", "name"],

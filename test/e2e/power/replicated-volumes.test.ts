@@ -136,7 +136,8 @@ describe.skipIf(cannotRun(skipReason, noBtrfs))("replicated volumes on two nodes
     await primary.sh(`btrfs subvolume delete ${await dataPath()}`);
     await machines.untilProblem("VolumeMissingWithStandby");
     await machines.cli("volume", "restore", "data", "--yes");
-    const { parameters } = await machines.untilProblem("VolumeHasNewerFiles");
+    const { parameters, detail } = await machines.untilProblem("VolumeHasNewerFiles");
+    expect(detail).toMatch(/standby copy, with the writes before \d{4}-/);
     const [node, directory] = String(parameters!["directory"]).split("/");
     expect([node, await keeper.sh(`cat ${poolOf(keeper)}/volumes/${directory}/newer`)]).toEqual([
       keeper.name,
@@ -177,7 +178,8 @@ describe.skipIf(cannotRun(skipReason, noBtrfs))("replicated volumes on two nodes
 
     const findCopy = async () => (await listVolumes()).find((row) => row.directory.startsWith(`${directory}.`));
     const copy = await eventually("the copy is a directory", findCopy, waitMs);
-    expect(copy).toMatchObject({ node: standby.name, state: "Unknown" });
+    expect(copy).toMatchObject({ claim: "default/log", node: standby.name, state: "Unknown" });
+    expect(Number(copy.capacity)).toBeGreaterThan(0);
     expect(await standby.sh(`cat ${poolOf(standby)}/volumes/${copy.directory}/rows`)).toStartWith(`${first}\n`);
   });
 

@@ -62,7 +62,8 @@ const syncRequest = v.object({
   /** The same in each poll. */
   id: v.string(),
   primary: v.object({ nodeName: name, address: v.string(), port: count }),
-  volumes: v.array(v.object({ directory: name, generation, capacityBytes: count })),
+  /** `claim` is `namespace/name`. */
+  volumes: v.array(v.object({ directory: name, generation, claim: v.string(), capacityBytes: count })),
   copyTime: time,
   ageMs: count,
 });

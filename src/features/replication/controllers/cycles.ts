@@ -101,10 +101,11 @@ export class Cycles {
       );
       const capture = { name, standby: this.standby, sets: captureSetsOf(group), parents };
       const snapshots = await callKubelet(caller, nodeName, primaryRoutes.capture, capture);
-      const volumes = group.members.map(({ directory, capacityBytes }) => {
+      const volumes = group.members.map(({ volume, directory, capacityBytes }) => {
         const generation = generationOf(snapshots, directory);
         if (generation === undefined) throw new Error(`the node has no snapshot of ${directory}`);
-        return { directory, generation, capacityBytes };
+        const { namespace, name: claim } = volume.spec.claimRef!;
+        return { directory, generation, claim: `${namespace}/${claim}`, capacityBytes };
       });
 
       nodeName = this.standby;

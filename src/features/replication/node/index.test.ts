@@ -8,32 +8,41 @@ import { Standby } from "./standby.ts";
 
 const generation = "0123456789abcdef";
 
+const label = { claim: "shop/db", capacityBytes: 2 ** 33 };
+const copyTime = "2026-06-10T11:59:55Z";
+
 test.each([
-  ["this cluster is deleted", "before", false, []],
-  ["before a restore becomes a directory", "after", false, ["replicated.db.01234567"]],
-  ["before a restore is deleted after a failover to it", "after", true, ["replicated.db.new"]],
-])("an unused copy from %s", async (_, clusterId, isPromoted, expected) => {
+  ["this cluster is deleted", "before", undefined, []],
+  ["before a restore becomes a directory", "after", undefined, ["replicated.db.01234567"]],
+  ["before a restore is deleted after a failover to it", "after", "finished", ["replicated.db.new"]],
+  ["before a restore outlives a canceled failover", "after", "canceled", ["replicated.db.01234567"]],
+])("an unused copy from %s", async (_, clusterId, failover, expected) => {
   const world = createFakeWorld();
   const host = createInMemoryKubeletHost();
-  const snapshots = [{ directory: "replicated.db", generation, sizeBytes: 1, clusterId: "before" }];
+  const snapshots = [{ directory: "replicated.db", generation, sizeBytes: 1, clusterId: "before", label }];
   host.put(`/pool/received/shop.m1/replicated.db/${generation}/rows`, "");
-  host.put("/pool/received/shop.m1/.manifest.json", JSON.stringify({ copyTime: "", snapshots }));
-  const filled: string[] = [];
+  host.put("/pool/received/shop.m1/.manifest.json", JSON.stringify({ copyTime, snapshots }));
+  const labels = new Map<string, unknown>();
   const kubelet = {
     world,
     host,
     client: { raw: async () => new Response("ok", { headers: { [clusterIdHeader]: clusterId } }) },
     pool: { paths: { root: "/pool" } },
-    localVolumes: { fill: async (name: string) => void filled.push(name) },
+    localVolumes: {
+      fill: async (name: string, request: { label: unknown }) => void labels.set(name, request.label),
+      has: async (name: string) => labels.has(name),
+    },
   };
   const destroy = (path: string) => host.removeTree(path);
   const standby = new Standby(kubelet as unknown as KubeletExtensionContext, { destroy } as ReplicationHost);
   const volumes = [
     { sourceDirectory: "replicated.db", targetDirectory: "replicated.db.new", generation, capacityBytes: 1 },
   ];
-  if (isPromoted) await standby.promote({ name: "shop.m1", volumes }, new AbortController().signal);
+  if (failover) await standby.promote({ name: "shop.m1", volumes }, new AbortController().signal);
+  if (failover === "canceled") labels.clear();
   await standby.remove("shop.m1");
-  expect([filled, await host.list("/pool/received")]).toEqual([expected, []]);
+  expect([...labels]).toEqual(expected.map((name) => [name, { ...label, copyTime }]));
+  expect(await host.list("/pool/received")).toEqual([]);
 });
 
 test("an unused copy that cannot be deleted is a problem until a retry succeeds", async () => {

@@ -25,8 +25,12 @@ const manifestSchema = v.object({
       ...volumeSnapshotSchema.entries,
       /** An upper bound. */
       sizeBytes: v.number(),
-      /** The cluster that has last confirmed the snapshot. Absent once a directory has been made from it. */
+      /** The cluster that has last confirmed the snapshot. */
       clusterId: v.optional(v.string()),
+      /** For the directories that are made from the snapshot. */
+      label: v.optional(v.object({ claim: v.string(), capacityBytes: v.number() })),
+      /** The last such directory. A canceled failover deletes it again. */
+      promotedTo: v.optional(v.string()),
     }),
   ),
 });
@@ -115,11 +119,12 @@ export class Standby {
       for (const volume of volumes) await this.#createDirectory(name, volume, signal);
 
       const manifest = (await this.#readManifest(name))!;
-      const promoted = new Set(volumes.map(({ sourceDirectory }) => sourceDirectory));
-      const released = manifest.snapshots.map((each) =>
-        promoted.has(each.directory) ? { ...each, clusterId: undefined } : each,
-      );
-      await this.#writeManifest(name, { ...manifest, snapshots: released });
+      const targets = new Map(volumes.map((each) => [each.sourceDirectory, each.targetDirectory]));
+      const promoted = manifest.snapshots.map((each) => ({
+        ...each,
+        promotedTo: targets.get(each.directory) ?? each.promotedTo,
+      }));
+      await this.#writeManifest(name, { ...manifest, snapshots: promoted });
     });
   }
 
@@ -136,11 +141,13 @@ export class Standby {
     for (const { abort } of this.#syncs.values()) abort.abort();
   }
 
-  #createDirectory(name: string, volume: PromoteRequest["volumes"][number], signal: AbortSignal): Promise<void> {
+  async #createDirectory(name: string, volume: PromoteRequest["volumes"][number], signal: AbortSignal): Promise<void> {
     const { sourceDirectory, targetDirectory, generation, capacityBytes } = volume;
+    const { snapshots, copyTime } = (await this.#readManifest(name))!;
+    const { label } = snapshots.find(({ directory }) => directory === sourceDirectory)!;
     const write = (path: string) => this.#host.clone(this.tree.pathOf(name, sourceDirectory, generation), path);
-    const request = { write, inner: "volume", capacityBytes, sizeBytes: 0 };
-    return this.#kubelet.localVolumes.fill(targetDirectory, request, signal);
+    const request = { write, inner: "volume", capacityBytes, sizeBytes: 0, label: label && { ...label, copyTime } };
+    await this.#kubelet.localVolumes.fill(targetDirectory, request, signal);
   }
 
   /**
@@ -150,7 +157,8 @@ export class Standby {
   async #keepForgotten(name: string, unused: readonly ReceivedSnapshot[], clusterId: string): Promise<void> {
     for (const snapshot of unused.filter((each) => (each.clusterId ?? clusterId) !== clusterId)) {
       if (!(await this.tree.has(name, snapshot))) continue;
-      const { directory: sourceDirectory, generation } = snapshot;
+      const { directory: sourceDirectory, generation, promotedTo } = snapshot;
+      if (promotedTo !== undefined && (await this.#kubelet.localVolumes.has(promotedTo))) continue;
       const targetDirectory = `${sourceDirectory}.${generation.slice(0, 8)}`;
       const volume = { sourceDirectory, targetDirectory, generation, capacityBytes: 0 };
       await this.#createDirectory(name, volume, new AbortController().signal);
@@ -197,7 +205,8 @@ export class Standby {
         const listed = manifest?.snapshots.find(({ directory }) => directory === volume.directory);
         const parent = listed && (await this.tree.has(name, listed)) ? listed : undefined;
         const isCurrent = parent?.generation === volume.generation;
-        snapshots.push({ ...(isCurrent ? parent : await this.#receive(request, volume, parent, abort)), clusterId });
+        const snapshot = isCurrent ? parent : await this.#receive(request, volume, parent, abort);
+        snapshots.push({ ...snapshot, clusterId, label: { claim: volume.claim, capacityBytes: volume.capacityBytes } });
       }
 
       const dropped = manifest?.snapshots.filter(({ directory }) => generationOf(snapshots, directory) === undefined);

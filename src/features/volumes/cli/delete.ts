@@ -13,16 +13,17 @@ export const volumeDeleteCommand = syntax.plans(planDeletion);
 
 async function planDeletion(io: Io, location: string, options: Options): Promise<Plan> {
   const { client } = await openSession(io, options);
-  const { nodeName, kind, name, claim, hasNewerFiles } = findUnknownDirectory(
+  const { nodeName, kind, name, claim, copyTime, hasNewerFiles } = findUnknownDirectory(
     await readVolumeOverview(client),
     location,
   );
   const data = { node: nodeName, directory: name, claim };
   const origin = claim ? ` Their last claim was ${claim}.` : "";
-  const risk = hasNewerFiles ? " They hold the only copy of its last writes before a restore." : "";
+  const age = copyTime ? ` They are a standby copy from ${copyTime}.` : "";
+  const risk = hasNewerFiles || copyTime ? " They may hold the only copy of its last writes before a restore." : "";
   return {
     interaction: "confirm",
-    describe: () => ({ text: `This permanently deletes the files in ${location}.${origin}${risk}\n`, data }),
+    describe: () => ({ text: `This permanently deletes the files in ${location}.${origin}${age}${risk}\n`, data }),
     async apply(print) {
       // A volume may have started to use the directory while the prompt was open.
       findUnknownDirectory(await readVolumeOverview(client), location);

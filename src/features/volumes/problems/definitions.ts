@@ -72,7 +72,7 @@ export const volumeProblemDefinitions = {
   },
   VolumeHasNewerFiles: {
     severity: "warning",
-    what: "Directory {directory} is back. It holds the only copy of what {claim} wrote last before its files were replaced.",
+    what: "Directory {directory} is back. It may hold the only copy of what {claim} wrote last before its files were replaced.",
     remedy:
       'Save the files with "agent volume restore NEW-CLAIM --directory {directory}" and "agent volume export NEW-CLAIM FILE". Then delete that claim and its PersistentVolume. "agent volume delete {directory}" clears this problem, and deletes those writes.',
   },

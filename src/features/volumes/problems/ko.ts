@@ -56,7 +56,7 @@ export const volumeProblemsKorean: Readonly<Record<keyof typeof volumeProblemDef
     remedy: '애플리케이션이 잃은 내용을 확인한 뒤 "agent delete restore.kubun.dev {name}" 명령으로 확인 처리하세요.',
   },
   VolumeHasNewerFiles: {
-    what: "{directory} 디렉터리가 돌아왔습니다. {claim} 클레임의 파일이 교체되기 직전에 쓴 내용은 이 디렉터리에만 있습니다.",
+    what: "{directory} 디렉터리가 돌아왔습니다. {claim} 클레임의 파일이 교체되기 직전에 쓴 내용은 이 디렉터리에만 있을 수 있습니다.",
     remedy:
       '"agent volume restore NEW-CLAIM --directory {directory}" 명령과 "agent volume export NEW-CLAIM FILE" 명령으로 파일을 저장하세요. 그런 다음 그 클레임과 PersistentVolume을 삭제하세요. "agent volume delete {directory}" 명령을 실행하면 이 문제가 사라지고, 그 내용도 삭제됩니다.',
   },

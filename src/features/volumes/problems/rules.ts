@@ -72,7 +72,8 @@ export function* localVolumeProblems(state: VolumeState, context: RuleContext): 
       yield { code: "SnapshotUnknown", ...common, parameters: { directory: location } };
     else {
       const code = directory.hasNewerFiles ? "VolumeHasNewerFiles" : "VolumeUnknown";
-      yield { code, ...common, parameters: { directory: location, claim: directory.claim ?? "-" } };
+      const detail = directory.copyTime && `It is a standby copy, with the writes before ${directory.copyTime}.`;
+      yield { code, ...common, parameters: { directory: location, claim: directory.claim ?? "-" }, detail };
     }
   }
   yield* missingSnapshots(state, context);

@@ -44,12 +44,13 @@ export const siblingPath = (path: string, what: "partial" | "records" | "removed
 export const isStaleVolumeDirectory = (name: string): boolean =>
   /^\..+\.(partial|records|records\.open|removed|identity\.\d+)$/.test(name);
 
-export type VolumeMetadata = Pick<LocalDirectory, "claim" | "capacityBytes" | "setAsideFrom">;
+export type VolumeMetadata = Pick<LocalDirectory, "claim" | "capacityBytes" | "setAsideFrom" | "copyTime">;
 
 const volumeMetadataSchema = v.object({
   claim: v.string(),
   capacityBytes: v.pipe(v.number(), v.safeInteger()),
   setAsideFrom: v.optional(v.string()),
+  copyTime: v.optional(v.string()),
 });
 
 export const volumeMetadataBytesMax = 1024;
@@ -57,5 +58,7 @@ export const volumeMetadataBytesMax = 1024;
 /** Returns an empty label if the file is missing or corrupt. */
 export function parseVolumeMetadata(bytes: Uint8Array | undefined): VolumeMetadata {
   const label = tryDecodeJson(volumeMetadataSchema, bytes);
-  return label ? { claim: label.claim, capacityBytes: label.capacityBytes, setAsideFrom: label.setAsideFrom } : {};
+  if (label === undefined) return {};
+  const { claim, capacityBytes, setAsideFrom, copyTime } = label;
+  return { claim, capacityBytes, setAsideFrom, copyTime };
 }

@@ -297,6 +297,13 @@ test("a restore leaves nothing behind if it fails, and never overwrites a direct
   expect([...host.files, ...host.directories]).toEqual(["/kubelet/volumes/data"]);
 });
 
+test("a restored directory keeps the label that it was created with", async () => {
+  const { host, volumes } = start();
+  const request = { write: async () => {}, inner: "volume", capacityBytes: 2, sizeBytes: 1 };
+  for (const claim of ["shop/db", "shop/other"]) await volumes.fill("data", { ...request, label: { claim } }, signal);
+  expect(host.files.get("/kubelet/volumes/.data.label")).toBe('{"claim":"shop/db"}');
+});
+
 test("a transferred volume's directory appears only after the final sync pass", async () => {
   const transfer = { from: { nodeName: "n2", address: "192.0.2.2", port: 1, directory: "old" }, sizeBytes: 1, pass: 1 };
   await expect(start().volumes.receive("data", transfer)).rejects.toThrow("cannot fetch volumes from other nodes");

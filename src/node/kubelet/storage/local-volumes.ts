@@ -33,6 +33,7 @@ import {
   localStorageKinds,
   localPathOf,
   siblingPath,
+  type VolumeMetadata,
 } from "./local-directories.ts";
 import type { VolumeConsumer } from "./pod-storage.ts";
 import type { LocalCopyPaths, LocalVolumeRestore, ResolvePeer, VolumeArchiveRequest } from "./storage-host.ts";
@@ -63,6 +64,8 @@ export interface LocalVolumesOptions {
 
 export interface VolumeRestoreRequest extends Pick<LocalVolumeRestore, "inner" | "capacityBytes" | "sizeBytes"> {
   readonly write: (path: string, signal: AbortSignal) => Promise<void>;
+  /** Describes the files in the inventory, in case no volume ever uses them. */
+  readonly label?: VolumeMetadata | undefined;
 }
 
 const freezeMsDefault = 10_000;
@@ -174,7 +177,7 @@ export class LocalVolumes implements VolumePlugin {
    * Creates a volume's directory, unless it exists. `write` fills an empty directory named `inner`.
    * Pods never see a partly filled volume.
    */
-  async fill(name: string, { write, ...layout }: VolumeRestoreRequest, signal: AbortSignal): Promise<void> {
+  async fill(name: string, { write, label, ...layout }: VolumeRestoreRequest, signal: AbortSignal): Promise<void> {
     const { host, inventory } = this.#options;
     const path = this.pathOf("localVolumes", name);
     const fill = { path, ...layout };
@@ -187,6 +190,7 @@ export class LocalVolumes implements VolumePlugin {
       if (parent === undefined) return;
       try {
         await write(`${parent}/${fill.inner}`, until);
+        if (label) await host.writeFile(siblingPath(path, "label"), JSON.stringify(label), 0o600);
         await host.storage.endFill(fill);
       } catch (error) {
         await host.storage.removeLeftovers([parent], []);
