@@ -9,6 +9,7 @@ import {
 } from "#api/index.ts";
 import { restoredByAnnotation } from "#api/kubun/index.ts";
 import type { RuleContext } from "#api/problems/index.ts";
+import { bufferIo } from "#cli/terminal/test-io.ts";
 import type { ChooseNodeForVolumes } from "#control/controllers/controller.ts";
 import {
   backupRules,
@@ -18,11 +19,13 @@ import {
   type Restore,
   restores,
 } from "#features/backup/api/index.ts";
+import { planClaimRestore } from "#features/backup/cli/restore/claim.ts";
 import type { BackupEngine } from "#features/backup/controllers/index.ts";
 import { restoreController } from "#features/backup/controllers/restore/controller.ts";
 import { localVolumeProblems, rewindProblems } from "#features/volumes/problems/index.ts";
 import { until } from "#test/support/eventually.ts";
 import { asCreated } from "#test/support/live-objects.ts";
+import { admin } from "../apiserver/harness.ts";
 import { newDeployment } from "../controllers/cluster.ts";
 import { SharedApiServer, ControllerStepper } from "../controllers/stepper.ts";
 import {
@@ -518,10 +521,9 @@ describe("a volume restore", () => {
     expect(controller.writes.slice(1, -1)).toEqual(["POST persistentvolumes"]);
     const volume = await api.get(volumes, "new");
     expect(localVolumeLocation(volume)).toBe(`m2/new.${unique}`);
+    expect(volume.metadata.annotations).not.toContainKey(localVolumeAnnotations.restoredFrom);
     expect(volume).toMatchObject({
-      metadata: {
-        annotations: { [localVolumeAnnotations.used]: hoursAgo(0), [localVolumeAnnotations.restoredFrom]: "data" },
-      },
+      metadata: { annotations: { [localVolumeAnnotations.used]: hoursAgo(0) } },
       spec: { claimRef: { uid: claim.metadata.uid }, persistentVolumeReclaimPolicy: policy },
     });
   });
@@ -548,6 +550,96 @@ describe("a volume restore", () => {
     await controller.world.advance(2_000);
     expect((await step()).message).toBe("the files are on m2");
     expect([await dataLocation(), await api.names(pods)]).toEqual([`m2/data.${unique}`, ["db (terminating)"]]);
+  });
+});
+
+describe("volumes that were restored as new PersistentVolumes, and whose node is lost", () => {
+  const claimNames = ["data", "wal"];
+  const savedAs = (prefix: string, name: string, more: object = {}) =>
+    savedVolume(name, { name: `${prefix}-${name}`, ...more });
+  const predecessors = (more: object = {}) => claimNames.map((name) => savedAs("old", name, more));
+  const addBackupAt = (name: string, hours: number, saved: object[]) =>
+    addBackup(api, name, { status: { startTime: hoursAgo(hours), volumes: saved } });
+  let controller: ControllerStepper;
+
+  beforeEach(async () => {
+    await api.patch(backups, "b", { status: { startTime: hoursAgo(5), volumes: predecessors() } });
+    for (const name of claimNames) await api.add(claims, claimOf(name, { spec: { volumeName: `new-${name}` } }));
+    const wanted = claimNames.map((name) => ({ source: `old-${name}`, volumeName: `new-${name}` }));
+    const started = await start({ volumes: wanted, node: "m1" });
+    ({ controller } = started);
+    await started.step(2);
+    for (const name of claimNames) await api.patch(volumes, `new-${name}`, { status: { phase: "Bound" } });
+    await api.add(pods, podOf("db", claimNames));
+    await setReady("m1", false);
+  });
+
+  /** Returns the backup age that `agent status` reports for each claim. */
+  async function reportedAges() {
+    const state = {
+      nodes: (await api.client.list(nodes, {})).items,
+      persistentVolumes: (await api.client.list(volumes, {})).items,
+      backups: (await api.client.list(backups, {})).items,
+      volumeMoves: [],
+      localVolumeInventories: [],
+    };
+    const context = { isOverdue: () => true, nowMs: Date.parse(hoursAgo(0)) } as unknown as RuleContext;
+    return Array.from(localVolumeProblems(state, context), (each) =>
+      each.code === "VolumeNodeLostWithBackup" ? each.parameters?.age : each.code,
+    );
+  }
+
+  /** Runs `agent volume restore data`, and returns the backup and the sources that it restored. */
+  async function runRemedy(backupName?: string) {
+    const { io } = bufferIo({
+      connect: async () => ({
+        server: "https://api.test",
+        kubeconfig: "",
+        credentials: {},
+        namespace: undefined,
+        userAgent: "test",
+        openSocket: () => Promise.reject(new Error("no kubelet in this test")),
+        transport: api.cluster.transportAs(admin),
+      }),
+    });
+    await api.remove(restores, "r");
+    const exitCode = (await planClaimRestore(io, "data", backupName, {})).apply(() => undefined);
+    await until(async () => (await api.names(restores)).length > 0);
+    const { metadata, spec } = (await api.client.list(restores, {})).items[0]!;
+    for (let step = 0; step < 2; step++) await controller.reconcile(metadata.name);
+    expect(await exitCode).toBe(0);
+    return [spec.backupName, ...spec.volumes!.map(({ source }) => source)];
+  }
+
+  test("move to another node together", async () => {
+    expect(await reportedAges()).toEqual(["5h", "5h"]);
+    expect(await runRemedy()).toEqual(["b", "old-data", "old-wal"]);
+    expect((await api.client.list(volumes, {})).items.map(localVolumeNodeOf)).toEqual(["m2", "m2"]);
+    expect(await api.names(pods)).toEqual([]);
+  });
+
+  test.each([
+    ["of their retained predecessors", { released: true }],
+    ["that the user passed over", {}],
+  ])("do not inherit a newer backup %s", async (_, more) => {
+    await addBackupAt("newer", 4, predecessors(more));
+    expect(await reportedAges()).toEqual(["5h", "5h"]);
+    expect(await runRemedy()).toEqual(["b", "old-data", "old-wal"]);
+  });
+
+  test("inherit the backup that was restored last", async () => {
+    await addBackupAt("older", 9, predecessors());
+    expect(await runRemedy("older")).toEqual(["older", "old-data", "old-wal"]);
+    await setReady("m2", false);
+    expect(await reportedAges()).toEqual(["9h", "9h"]);
+  });
+
+  test("prefer their own backup", async () => {
+    const own = claimNames.map((name) => savedAs("new", name));
+    await addBackupAt("own", 4, [...predecessors({ released: true }), ...own]);
+    await addBackupAt("newer", 3, predecessors({ released: true }));
+    expect(await reportedAges()).toEqual(["4h", "4h"]);
+    expect(await runRemedy()).toEqual(["own", "new-data", "new-wal"]);
   });
 });
 

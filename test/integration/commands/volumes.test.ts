@@ -1,7 +1,7 @@
 import { expect } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import { localVolumeAnnotations, localVolumeInventories, volumeMoves } from "#api/index.ts";
-import { backupRules, savedPathAnnotation } from "#features/backup/api/index.ts";
+import { backupRules, backups, savedPathAnnotation } from "#features/backup/api/index.ts";
 import { rewindsOf } from "#features/backup/api/rewinds.ts";
 import { dryRuns, formats, helpTranscript, note, reply, run, runEach, transcript } from "./harness.ts";
 import {
@@ -58,10 +58,15 @@ transcript("volume list shows each kind of volume with its backup", async () => 
 
 transcript("a restored volume counts its source's backup as its own, but only for the same claim", async () => {
   await addNodes();
-  await addBackup("b1", 5, { volumes: ["db", "recreated"].map((name) => savedVolume(name, { name: `old-${name}` })) });
+  await addBackup("b1", 5, {
+    volumes: ["db", "recreated"].map((name) => savedVolume(name, { name: `old-${name}` })),
+  });
+  const { metadata } = await client.get(backups, { name: "b1" });
   for (const name of ["db", "copy", "recreated"]) await addVolume(name, "m1");
   for (const name of ["pv-db", "pv-copy"])
-    await change(volumes, name, { metadata: { annotations: { "local.kubun.dev/restored-from": "old-db" } } });
+    await change(volumes, name, {
+      metadata: { annotations: { "local.kubun.dev/restored-from": `${metadata.uid}/old-db` } },
+    });
   await run("volume list");
 });
 

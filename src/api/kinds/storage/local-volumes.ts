@@ -36,7 +36,7 @@ export const localVolumeAnnotations = {
   setAside: "local.kubun.dev/set-aside-directories",
   /** Like `setAside`, for directories that were unreachable or missing when a restore replaced them. */
   newerFiles: "local.kubun.dev/newer-directories",
-  /** On a PersistentVolume that a restore has created: the name of the volume in the backup. */
+  /** On a PersistentVolume that was restored from an earlier volume of its claim: `BACKUP-UID/VOLUME`. */
   restoredFrom: "local.kubun.dev/restored-from",
   /** On a replicated PersistentVolume: the node constraints of its last pods as JSON, which restrict its standby. */
   podConstraints: "local.kubun.dev/pod-constraints",

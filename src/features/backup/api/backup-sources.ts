@@ -12,6 +12,7 @@ import {
   isInDirectory,
   isLocalVolume,
   keyOf,
+  type LiveObject,
   localVolumeAnnotations,
   localVolumeNodeOf,
   type Manifest,
@@ -21,7 +22,13 @@ import {
   usesVolume,
 } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
-import { finishedBackups, excludeFromBackupLabel, type VolumeCopy } from "./backups.ts";
+import {
+  finishedBackups,
+  excludeFromBackupLabel,
+  type LatestVolumeCopy,
+  restorableVolumes,
+  type VolumeCopy,
+} from "./backups.ts";
 import type { BackupRule } from "./kinds/backup-rule.ts";
 import type { Backup, BackedUpVolume } from "./kinds/backup.ts";
 
@@ -83,14 +90,48 @@ export function newBackupRule(spec: Manifest<BackupRule>["spec"]): Manifest<Back
 export const claimOfVolume = ({ spec }: Draft<PersistentVolume>): string =>
   spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : "";
 
-/** Until its first backup, a volume that was restored for the same claim has the copy of its predecessor. */
+/** Until its first backup, a restored volume inherits the copy that it was restored from, and no newer copy. */
 export function latestCopyOf(
   volume: PersistentVolume,
-  copies: ReadonlyMap<string, VolumeCopy>,
+  copies: ReadonlyMap<string, LatestVolumeCopy>,
 ): VolumeCopy | undefined {
-  const { name, annotations } = volume.metadata;
-  const inherited = copies.get(annotations?.[localVolumeAnnotations.restoredFrom] ?? "");
-  return copies.get(name) ?? (inherited?.saved.claim === claimOfVolume(volume) ? inherited : undefined);
+  const { backupUid, name } = restoredFromOf(volume);
+  return (
+    copies.get(volume.metadata.name) ??
+    copies.get(name)?.history.find(({ backup }) => backup.metadata.uid === backupUid && savedVolumeOf(volume, backup))
+  );
+}
+
+/**
+ * Returns the volume's entry in the backup, or else the entry of the volume that it was restored from. A released
+ * predecessor no longer receives the claim's writes, so it counts only in the backup that was restored.
+ */
+export function savedVolumeOf(volume: PersistentVolume, backup: Backup): BackedUpVolume | undefined {
+  const { backupUid, name } = restoredFromOf(volume);
+  const all = restorableVolumes(backup);
+  const isPredecessor = (saved: BackedUpVolume) =>
+    saved.name === name &&
+    saved.claim === claimOfVolume(volume) &&
+    (!saved.released || backup.metadata.uid === backupUid);
+  return all.find((saved) => saved.name === volume.metadata.name) ?? all.find(isPredecessor);
+}
+
+/**
+ * Returns the annotation `BACKUP-UID/VOLUME` if the copy belongs to an earlier volume of the same claim. A Backup keeps
+ * its UID in a cluster restore, and its name can be reused.
+ */
+export const restoredFromAnnotationOf = (
+  volume: Draft<PersistentVolume>,
+  { backup, saved }: VolumeCopy,
+): Readonly<Record<string, string>> =>
+  saved.name !== volume.metadata.name && saved.claim === claimOfVolume(volume)
+    ? { [localVolumeAnnotations.restoredFrom]: `${backup.metadata.uid}/${saved.name}` }
+    : {};
+
+/** Both fields are empty if the volume has no predecessor. */
+export function restoredFromOf({ metadata }: Pick<LiveObject, "metadata">) {
+  const [backupUid = "", name = ""] = metadata.annotations?.[localVolumeAnnotations.restoredFrom]?.split("/") ?? [];
+  return { backupUid, name };
 }
 
 /** Reports whether a volume, or its name, has passed to another namespace since the backup. */

@@ -1,8 +1,10 @@
 import { expect, test } from "bun:test";
+import { localVolumeAnnotations } from "#api/index.ts";
 import { backedUp, backupOf, copiesOn, livePod, liveVolume } from "#test/support/backup-objects.ts";
-import { namespacedMeta } from "#test/support/live-objects.ts";
+import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import * as api from "./backups.ts";
-import type { Backup } from "./index.ts";
+import type { BackedUpVolume, Backup } from "./index.ts";
+import { expiredBackups, retentionExceptionsOf } from "./retention.ts";
 import { planVolumeRestore } from "./volume-restore.ts";
 
 const parts = { state: copiesOn("state", "m2", "m3"), volumes: [backedUp("db"), backedUp("wiki")] };
@@ -126,4 +128,36 @@ test("a volume takes the other volumes of its pods along only to another node", 
     unsaved: liveVolume("cache"),
     barePod: pods[1],
   });
+});
+
+const backupWithUid = (sequence: number, ...volumes: BackedUpVolume[]): Backup => ({
+  ...backupOf(sequence, { volumes, startTime: "2030-01-01T00:00:00Z" }),
+  metadata: liveMeta({ name: `b${sequence}`, uid: `uid-${sequence}` }),
+});
+const oldWal = { ...backedUp("wal"), name: "old-wal" };
+const restoredWal = liveVolume("wal", {
+  metadata: { annotations: { [localVolumeAnnotations.restoredFrom]: "uid-1/old-wal" } },
+});
+
+test.each<[string, Backup, string | undefined]>([
+  ["its own copy", backupWithUid(1, oldWal, backedUp("wal")), "wal"],
+  ["the copy that it was restored from", backupWithUid(1, { ...oldWal, released: true }), "old-wal"],
+  ["another copy of its predecessor", backupWithUid(2, oldWal), "old-wal"],
+  ["no other copy of a released predecessor", backupWithUid(2, { ...oldWal, released: true }), undefined],
+  ["no copy of another claim", backupWithUid(1, { ...oldWal, claim: "default/other" }), undefined],
+])("a restored volume that moves with its pod uses %s", (_, backup, source) => {
+  const volume = liveVolume("data");
+  const group = { volumes: [volume, restoredWal], pods: [livePod("db", ["data", "wal"])] };
+  const { wanted, unsaved } = planVolumeRestore({ volume, backup, source: "data", changesNode: true, ...group });
+  expect(unsaved ? undefined : wanted[1]!.source).toBe(source);
+});
+
+test("retention keeps the backup that a volume was restored from until the volume has its own", () => {
+  const expiredAfter = (newest: BackedUpVolume) =>
+    expiredBackups(
+      [backupWithUid(2, newest), backupWithUid(1, oldWal)],
+      { last: 1, daily: 0, weekly: 0, monthly: 0 },
+      retentionExceptionsOf([restoredWal], [], []),
+    );
+  expect([oldWal, backedUp("wal")].map(expiredAfter).map(namesOf)).toEqual([[], ["b1"]]);
 });

@@ -195,12 +195,17 @@ export interface VolumeCopy {
   readonly saved: BackedUpVolume;
 }
 
+export interface LatestVolumeCopy extends VolumeCopy {
+  /** All surviving copies of the volume, newest first. */
+  readonly history: readonly VolumeCopy[];
+}
+
 /** Returns the newest surviving copy of each volume, by volume name. */
-export function latestVolumeCopies(all: Iterable<Backup>): ReadonlyMap<string, VolumeCopy> {
-  const copies = new Map<string, VolumeCopy>();
+export function latestVolumeCopies(all: Iterable<Backup>): ReadonlyMap<string, LatestVolumeCopy> {
+  const copies = new Map<string, VolumeCopy & { history: VolumeCopy[] }>();
   for (const backup of finishedBackups(all)) {
     for (const saved of restorableVolumes(backup))
-      if (!copies.has(saved.name)) copies.set(saved.name, { backup, saved });
+      copies.getOrInsert(saved.name, { backup, saved, history: [] }).history.push({ backup, saved });
   }
   return copies;
 }

@@ -1,5 +1,6 @@
 import { hostPathId, type LiveObject, parseTime } from "#api/index.ts";
 import { applyRetentionPolicy } from "#lib/base/index.ts";
+import { restoredFromOf } from "./backup-sources.ts";
 import {
   backupTimeOf,
   isBackupDamaged,
@@ -16,6 +17,8 @@ import type { Restore } from "./kinds/restore.ts";
 export interface RetentionExceptions {
   /** Existing volumes. Their newest copies, and the last data of emptied ones, are kept regardless of the policy. */
   readonly volumeNames: ReadonlySet<string>;
+  /** The UID of the Backup that each volume was restored from, by volume name. Kept until the volume has a copy. */
+  readonly restoredFrom?: ReadonlyMap<string, string>;
   /** Backups that a restore is reading. */
   readonly inUse: ReadonlySet<string>;
 }
@@ -30,7 +33,7 @@ export interface RetentionExceptions {
 export function expiredBackups(
   ended: readonly Backup[],
   policy: BackupSchedule["spec"]["keep"],
-  { volumeNames, inUse }: RetentionExceptions,
+  { volumeNames, restoredFrom, inUse }: RetentionExceptions,
 ): readonly Backup[] {
   const { last = 3, daily = 7, weekly = 4, monthly = 6 } = policy ?? {};
   const timeMsOf = (backup: Backup) => parseTime(backupTimeOf(backup))!;
@@ -46,7 +49,10 @@ export function expiredBackups(
   const lastComplete = complete.find(isIntact);
   const sinceComplete = lastComplete === undefined ? ended : ended.slice(0, ended.indexOf(lastComplete));
   const newestWith = (name: string) => ended.find(({ status }) => status!.volumes?.some((each) => each.name === name));
-  const volumeCopies = [...latestVolumeCopies(ended).values(), ...latestVolumeCopies(ended.filter(isIntact)).values()];
+  const latest = latestVolumeCopies(ended);
+  const inheritedBy = (name: string) =>
+    latest.has(name) ? undefined : ended.find(({ metadata }) => metadata.uid === restoredFrom?.get(name));
+  const volumeCopies = [...latest.values(), ...latestVolumeCopies(ended.filter(isIntact)).values()];
   const isInUse = ({ name, hostPath }: BackedUpVolume) =>
     volumeNames.has(name) || (hostPath !== undefined && volumeNames.has(hostPathId("*", hostPath.path)));
   const kept = new Set([
@@ -56,6 +62,7 @@ export function expiredBackups(
     ended.find(isVerified),
     complete.find(isVerified),
     ...Array.from(volumeNames, newestWith),
+    ...Array.from(restoredFrom?.keys() ?? [], inheritedBy),
     ...volumeCopies.filter(({ saved }) => isInUse(saved)).map(({ backup }) => backup),
     ...emptiedVolumesOf(ended).flatMap(({ saved, lastWithData }) => (isInUse(saved) ? lastWithData : [])),
   ]);
@@ -72,6 +79,7 @@ export function retentionExceptionsOf(
       ...volumes.map(({ metadata }) => metadata.name),
       ...rules.flatMap(({ spec }) => (spec.action === "Include" ? [spec.source] : [])),
     ]),
+    restoredFrom: new Map(volumes.map((volume) => [volume.metadata.name, restoredFromOf(volume).backupUid])),
     inUse: new Set(restores.filter((each) => !isRestoreFinished(each)).map(({ spec }) => spec.backupName)),
   };
 }

@@ -1,6 +1,7 @@
 /** Plans the replacement of a volume's files from a backup, for the CLI and the dashboard. */
 import { controllerOf, localVolumeNodeOf, mustRestartForVolume, volumeGroupOf } from "#api/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
+import { savedVolumeOf } from "./backup-sources.ts";
 import type { Backup } from "./kinds/backup.ts";
 
 interface VolumeRestoreInput {
@@ -16,8 +17,6 @@ interface VolumeRestoreInput {
 /** All local volumes of a pod must be on one node, so the volumes move to a new node together. */
 export function planVolumeRestore({ volume, backup, source, changesNode, volumes, pods }: VolumeRestoreInput) {
   const group = volumeGroupOf(volume, changesNode ? volumes : [], pods);
-  const isSaved = ({ metadata }: PersistentVolume) =>
-    backup.status!.volumes!.some(({ name }) => name === metadata.name);
   return {
     replaced: group.volumes,
     /** The Restore's `spec.volumes`. */
@@ -25,10 +24,10 @@ export function planVolumeRestore({ volume, backup, source, changesNode, volumes
       const volumeName = each.metadata.name;
       return each === volume
         ? { source, volumeName, claimUid: each.spec.claimRef!.uid }
-        : { source: volumeName, volumeName };
+        : { source: savedVolumeOf(each, backup)?.name ?? volumeName, volumeName };
     }),
     /** A volume that must move too, but is not in the backup. */
-    unsaved: group.volumes.find((each) => each !== volume && !isSaved(each)),
+    unsaved: group.volumes.find((each) => each !== volume && !savedVolumeOf(each, backup)),
     /** A pod that would be deleted, and that no controller recreates. */
     barePod: group.pods.find(
       (pod) => controllerOf(pod) === undefined && (changesNode || mustRestartForVolume(pod, localVolumeNodeOf(volume))),

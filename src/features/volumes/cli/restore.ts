@@ -35,7 +35,7 @@ const syntax = defineCommand(
     "pods. If its node is lost, they start elsewhere, and their other local volumes are restored too. " +
     "The current files are set aside, never deleted.",
 )
-  .option("--backup <name>", "backup to restore (default: the newest one that contains the claim)")
+  .option("--backup <name>", "backup to restore (default: the one that agent volume list shows)")
   .option(
     "--directory <node/directory>",
     "use a set-aside or unknown directory from agent volume list; creates the claim if missing",

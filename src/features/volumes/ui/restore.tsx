@@ -22,8 +22,10 @@ import {
   finishedBackups,
   isBackupDamaged,
   isRestoreFinished,
-  restorableVolumes,
+  latestCopyOf,
+  latestVolumeCopies,
   type Restore,
+  savedVolumeOf,
 } from "#features/backup/api/index.ts";
 import { planVolumeRestore } from "#features/backup/api/volume-restore.ts";
 import { backupProblemSources } from "#features/backup/problems/index.ts";
@@ -52,22 +54,21 @@ function RestoreForm({ namespace, name }: { readonly namespace: string; readonly
   if (pending) return pending.error ? <ErrorNotice error={pending.error} /> : <Loading />;
 
   const claim = claims.items.find(({ metadata }) => metadata.name === name);
-  const source = claim?.spec?.volumeName ?? "";
+  const boundName = claim?.spec?.volumeName ?? "";
   // Follow a restore that is already running, instead of offering a second one.
   const running = restores.items.find(
-    (each) => !isRestoreFinished(each) && each.spec.volumes?.some(({ volumeName }) => volumeName === source),
+    (each) => !isRestoreFinished(each) && each.spec.volumes?.some(({ volumeName }) => volumeName === boundName),
   );
   if (running && !followed) setFollowed(running);
   const restore = restores.items.find(({ metadata }) => metadata.uid === followed?.metadata.uid) ?? followed ?? running;
   if (restore) return <RestoreProgress restore={restore} />;
 
   const volume = volumes.items.find(
-    (each) => each.metadata.name === source && isBoundTo(each, claim!) && isLocalVolume(each),
+    (each) => each.metadata.name === boundName && isBoundTo(each, claim!) && isLocalVolume(each),
   );
-  const candidates = finishedBackups(backups.items).filter((each) =>
-    restorableVolumes(each).some((saved) => saved.name === source),
-  );
-  const backup = candidates.find(({ metadata }) => metadata.name === chosen) ?? candidates[0];
+  const candidates = finishedBackups(backups.items).filter((each) => volume && savedVolumeOf(volume, each));
+  const latest = volume && latestCopyOf(volume, latestVolumeCopies(candidates));
+  const backup = candidates.find(({ metadata }) => metadata.name === chosen) ?? latest?.backup ?? candidates[0];
   if (!volume || !backup) return <Notice tone="idle">{t.nothingToRestore}</Notice>;
 
   const node = localVolumeNodeOf(volume);
@@ -75,7 +76,7 @@ function RestoreForm({ namespace, name }: { readonly namespace: string; readonly
   const { replaced, wanted, unsaved, barePod } = planVolumeRestore({
     volume,
     backup,
-    source,
+    source: savedVolumeOf(volume, backup)!.name,
     changesNode: isLost,
     volumes: volumes.items,
     pods: pods.items,

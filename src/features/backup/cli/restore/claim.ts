@@ -12,8 +12,9 @@ import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1
 import { describeSetAside, localVolumeOf } from "#cli/commands/index.ts";
 import { awaitStoppedPods, checkNodeIsReady, openSession } from "#cli/connection/index.ts";
 import { type Io, type Plan, UsageError } from "#cli/index.ts";
-import { restorableVolumes } from "../../api/backups.ts";
-import type { Backup, BackedUpVolume } from "../../api/kinds/backup.ts";
+import { claimOfVolume, latestCopyOf, savedVolumeOf } from "../../api/backup-sources.ts";
+import { compareBackups, latestVolumeCopies, restorableVolumes } from "../../api/backups.ts";
+import { type Backup, type BackedUpVolume, backups } from "../../api/kinds/backup.ts";
 import type { Restore } from "../../api/kinds/restore.ts";
 import { findBackup } from "../backups.ts";
 import { newClaim } from "./new-claim.ts";
@@ -38,12 +39,17 @@ export async function planClaimRestore(
   // The backup may also contain a volume left over from an earlier claim with the same name.
   const savedIn = (from: Backup) => {
     const named = restorableVolumes(from).filter((each) => each.claim === source);
-    return (
-      named.find((each) => each.name === volume?.metadata.name) ?? named.find((each) => !each.released) ?? named[0]
-    );
+    const own = volume && savedVolumeOf(volume, from);
+    return named.find((each) => each === own) ?? named.find((each) => !each.released) ?? named[0];
   };
+  // Default to the copy that `agent status` reports. Newer backups contain only earlier volumes of the claim.
+  const reported =
+    backupName === undefined && volume && claimOfVolume(volume) === source
+      ? latestCopyOf(volume, latestVolumeCopies((await client.list(backups, {})).items))
+      : undefined;
+  const fits = (each: Backup) => savedIn(each) !== undefined && compareBackups(each, reported?.backup ?? each) <= 0;
   const choose = options.partial ? findBackup : chooseBackup;
-  const backup = await choose(client, backupName, (each) => savedIn(each) !== undefined, `the claim ${source}`);
+  const backup = await choose(client, backupName, fits, `the claim ${source}`);
   const saved = savedIn(backup)!;
   const spec = {
     backupName: backup.metadata.name,

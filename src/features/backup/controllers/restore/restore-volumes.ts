@@ -34,7 +34,7 @@ import {
   removeVolumeFromNode,
   PermanentError,
 } from "#control/controllers/public.ts";
-import { claimOfVolume, hasChangedNamespace } from "../../api/backup-sources.ts";
+import { claimOfVolume, hasChangedNamespace, restoredFromAnnotationOf } from "../../api/backup-sources.ts";
 import { backupTimeOf, type LostFiles, partialRestoreCommandIn, type VolumeRestoreJob } from "../../api/backups.ts";
 import type { Backup, BackedUpVolume } from "../../api/kinds/backup.ts";
 import type { Restore, RestoreStatus } from "../../api/kinds/restore.ts";
@@ -222,12 +222,15 @@ export class VolumeRestore {
     return ["backup", "restore", backupName, "-n", namespace, "--claim", name, "--as", destination];
   }
 
-  async #switch({ volume, exists }: Destination, nodeName: string, directory: string): Promise<void> {
+  async #switch({ saved, volume, exists }: Destination, nodeName: string, directory: string): Promise<void> {
     const { client, world } = this.#context;
     const time = formatTime(world.clock.now());
-    const used = { [localVolumeAnnotations.used]: time };
+    const restored = {
+      [localVolumeAnnotations.used]: time,
+      ...restoredFromAnnotationOf(volume, { backup: this.#backup, saved }),
+    };
     if (exists) {
-      const location = { nodeName, directory, annotations: used };
+      const location = { nodeName, directory, annotations: restored };
       const { policy } = this.#restore.spec;
       // `Missing` is part of a cluster restore, which takes the claims themselves back to the backup.
       if (policy !== "Missing" && !isVolumeAt(volume, location)) {
@@ -240,7 +243,7 @@ export class VolumeRestore {
       await switchVolumeDirectory(client, volume, location, this.#restore.metadata.uid);
       return;
     }
-    const annotations = { ...volume.metadata.annotations, ...used, [localVolumeAnnotations.directory]: directory };
+    const annotations = { ...volume.metadata.annotations, ...restored, [localVolumeAnnotations.directory]: directory };
     await client.create(volumes, {
       metadata: { ...volume.metadata, annotations },
       spec: { ...volume.spec, nodeAffinity: volumeNodeAffinityFor(nodeName) },
@@ -312,7 +315,7 @@ export class VolumeRestore {
       name,
       nodeName: "",
       reclaimPolicy: storageClass?.reclaimPolicy ?? "Retain",
-      annotations: { [localVolumeAnnotations.restoredFrom]: saved.name },
+      annotations: {},
       isReplicated: saved.replicated === true || (storageClass !== undefined && isReplicatedClass(storageClass)),
     });
   }
