@@ -7,7 +7,7 @@ import { MemoryInformer } from "#test/netns/memory-informer.ts";
 import { notReady, service, slice, testNode } from "#test/netns/objects.ts";
 import { liveMeta } from "#test/support/live-objects.ts";
 import type { Dataplane } from "./dataplane.ts";
-import { pendingResetsMax } from "./lost-endpoints.ts";
+import { pendingResetsMax, removalsMax, removalTtlMs } from "./lost-endpoints.ts";
 import { createProxy } from "./proxy.ts";
 
 const nodeWith = (status: "True" | "Unknown", effect?: "NoSchedule" | "NoExecute", bootID = "first"): Node => ({
@@ -18,6 +18,12 @@ const nodeWith = (status: "True" | "Unknown", effect?: "NoSchedule" | "NoExecute
 
 const sliceOf = (name: string, conditions?: EndpointConditions, suffix?: string) =>
   slice(name, [{ address: "10.42.1.5", nodeName: "far", conditions }], [{ port: 6379 }], { suffix });
+
+const sliceWith = (address: string, nodeName: string, conditions?: EndpointConditions) =>
+  slice("redis", [{ address, nodeName, conditions }], [{ port: 6379 }]);
+
+const addressesOf = (length: number) =>
+  Array.from({ length }, (_, i) => `10.${64 + (i >> 16)}.${(i >> 8) & 255}.${i & 255}`);
 
 const connection = {
   protocol: 6,
@@ -36,6 +42,10 @@ const steps = {
   "pod unready": ({ slices }) => slices.put(sliceOf("redis", notReady)),
   "pod evicted": ({ slices }) => slices.put(sliceOf("redis", { ...notReady, terminating: true })),
   "pod removed": ({ slices }) => slices.delete(sliceOf("redis")),
+  "pod has a new address": ({ slices }) => slices.put(sliceWith("10.42.1.6", "far")),
+  "address on another node": ({ slices }) => slices.put(sliceWith("10.42.1.5", "other")),
+  "address terminating on another node": ({ slices }) =>
+    slices.put(sliceWith("10.42.1.5", "other", { ...notReady, terminating: true })),
   "pod in another slice": ({ slices }) => slices.delete(sliceOf("redis")).put(sliceOf("redis", notReady, "2")),
   "pod removed from another Service": ({ slices }) => slices.put(sliceOf("forged")).delete(sliceOf("forged")),
 } satisfies Record<string, Step>;
@@ -53,7 +63,10 @@ async function start(resetConnections: NonNullable<Dataplane["resetConnections"]
     resetConnections,
   };
   const world = createFakeWorld();
-  const nodes = new MemoryInformer<Node>().put(nodeWith("True"));
+  const nodes = new MemoryInformer<Node>().put(nodeWith("True"), {
+    ...nodeWith("True"),
+    metadata: liveMeta({ name: "other" }),
+  });
   const slices = new MemoryInformer<EndpointSlice>().put(sliceOf("redis"));
   const proxy = createProxy({
     world,
@@ -79,6 +92,12 @@ test.each<[readonly (keyof typeof steps)[], boolean]>([
   [["node rebooted"], true],
   [["node unready", "pod unready", "node rebooted"], true],
   [["node unready", "pod unready", "node ready"], false],
+  [["pod removed", "node rebooted"], true],
+  [["pod has a new address", "node rebooted"], true],
+  [["pod evicted", "pod removed", "node rebooted"], false],
+  [["pod removed", "address on another node", "node rebooted"], false],
+  [["pod removed", "address on another node", "pod removed", "node rebooted"], false],
+  [["pod removed", "address terminating on another node", "pod removed", "node rebooted"], false],
   [["pod removed"], false],
   [["node unready", "pod evicted"], false],
   [["node lost", "pod unready"], false],
@@ -116,12 +135,34 @@ test("while resets fail, only the newest endpoints are remembered", async () => 
   });
   const { world, nodes, slices, proxy } = await start(reset);
   steps["node rebooted"]({ nodes, slices });
-  const addresses = Array.from(
-    { length: pendingResetsMax },
-    (_, i) => `10.${64 + (i >> 16)}.${(i >> 8) & 255}.${i & 255}`,
-  );
+  const addresses = addressesOf(pendingResetsMax);
   slices.put({ ...sliceOf("redis"), endpoints: addresses.map((each) => ({ addresses: [each], nodeName: "far" })) });
   nodes.put(nodeWith("True", undefined, "third"));
+  await world.advance(2_000);
+
+  const [isLost] = reset.mock.lastCall!;
+  const isReset = (source: string) => isLost({ ...connection, reply: { ...connection.reply, source } });
+  expect([connection.reply.source, addresses[0]!, addresses.at(-1)!].map(isReset)).toEqual([false, true, true]);
+  await proxy.stop();
+});
+
+test("a reboot does not reset an endpoint that was removed long ago", async () => {
+  const reset = mock(() => 0);
+  const { world, nodes, slices, proxy } = await start(reset);
+  steps["pod removed"]({ nodes, slices });
+  await world.advance(removalTtlMs);
+  steps["node rebooted"]({ nodes, slices });
+  await world.advance(2_000);
+  await proxy.stop();
+  expect(reset).not.toHaveBeenCalled();
+});
+
+test("a reboot resets only the most recently removed endpoints", async () => {
+  const reset = mock<NonNullable<Dataplane["resetConnections"]>>(() => 0);
+  const { world, nodes, slices, proxy } = await start(reset);
+  const addresses = addressesOf(removalsMax);
+  slices.put({ ...sliceOf("redis"), endpoints: addresses.map((each) => ({ addresses: [each], nodeName: "far" })) });
+  for (const name of ["pod removed", "node rebooted"] as const) steps[name]({ nodes, slices });
   await world.advance(2_000);
 
   const [isLost] = reset.mock.lastCall!;

@@ -28,11 +28,19 @@ interface PendingReset {
   readonly isRebooted: boolean;
 }
 
+/** An endpoint that left its slice without terminating first. */
+interface Removal extends Omit<PendingReset, "isRebooted"> {
+  readonly expiresAtMs: number;
+}
+
 /** Long enough for an endpoint that moves between slices to reappear. Also the minimum interval between table scans. */
 const delayMs = 500;
 const retryMs = 15_000;
 /** Bounds the memory while the rules or the resets keep failing. It is the number of pods in the largest cluster. */
 export const pendingResetsMax = 150_000;
+/** How far the Node watch may lag behind the EndpointSlice watch. Each reconnects with its own backoff. */
+export const removalTtlMs = 300_000;
+export const removalsMax = 10_000;
 
 export class LostEndpoints {
   /** Why the last reset has failed. It is retried. */
@@ -40,6 +48,8 @@ export class LostEndpoints {
   readonly #options: LostEndpointsOptions;
   /** Oldest first. An entry does not expire, because a dead connection stays open and a live one only reconnects. */
   readonly #pending = new Map<string, PendingReset>();
+  /** Oldest first. A slice can drop a rebooted node's old addresses before the Node reports the reboot. */
+  readonly #removals = new Map<string, Removal>();
   #cancel: Cancel | undefined;
 
   constructor(options: LostEndpointsOptions) {
@@ -52,6 +62,30 @@ export class LostEndpoints {
       if (nodeName === undefined || isNodeReady(this.#options.nodeOf(nodeName))) continue;
       this.#add({ serviceKey, address: addresses[0]!, nodeName, isRebooted: false });
     }
+  }
+
+  /** @param current undefined if the slice was deleted */
+  observeRemovals(serviceKey: string, old: EndpointSlice, current: EndpointSlice | undefined): void {
+    const kept = new Set(current?.endpoints?.map(({ addresses }) => addresses[0]));
+    const expiresAtMs = this.#options.world.clock.monotonicMs() + removalTtlMs;
+    for (const { nodeName, addresses, conditions } of old.endpoints ?? []) {
+      const address = addresses[0]!;
+      if (kept.has(address)) continue;
+      // Only the last pod with an address counts, because an earlier pod may have been on another node.
+      const key = `${serviceKey} ${address}`;
+      this.#removals.delete(key);
+      if (nodeName !== undefined && !conditions?.terminating)
+        this.#removals.set(key, { serviceKey, address, nodeName, expiresAtMs });
+    }
+    this.#pruneRemovals();
+  }
+
+  /** Queues the endpoints that were recently removed from a rebooted node, and returns the keys of their Services. */
+  queueRemovalsOn(nodeName: string): readonly string[] {
+    this.#pruneRemovals();
+    const removals = [...this.#removals.values()].filter((each) => each.nodeName === nodeName);
+    for (const { serviceKey, address } of removals) this.#add({ serviceKey, address, nodeName, isRebooted: true });
+    return removals.map(({ serviceKey }) => serviceKey);
   }
 
   observeReboot(nodeName: string, serviceKey: string, { endpoints }: EndpointSlice): void {
@@ -68,8 +102,16 @@ export class LostEndpoints {
     this.#cancel?.();
   }
 
+  #pruneRemovals(): void {
+    const nowMs = this.#options.world.clock.monotonicMs();
+    for (const [key, { expiresAtMs }] of this.#removals) {
+      if (expiresAtMs > nowMs && this.#removals.size <= removalsMax) return;
+      this.#removals.delete(key);
+    }
+  }
+
   #add(reset: PendingReset): void {
-    const key = `${reset.serviceKey} ${reset.address}`;
+    const key = `${reset.serviceKey} ${reset.address} ${reset.nodeName}`;
     if (!this.#pending.get(key)?.isRebooted) this.#pending.set(key, reset);
     if (this.#pending.size > pendingResetsMax) this.#pending.delete(this.#pending.keys().next().value!);
   }
@@ -92,9 +134,11 @@ export class LostEndpoints {
     const lost = [...byService].flatMap(([serviceKey, pending]) => {
       const endpoints = slicesOf(serviceKey).flatMap((slice) => slice.endpoints ?? []);
       const listed = Map.groupBy(endpoints, ({ addresses }) => addresses[0]);
-      return pending.filter(
-        ({ address, nodeName, isRebooted }) => isRebooted || isGivenUp(listed.get(address) ?? [], nodeOf(nodeName)),
-      );
+      return pending.filter(({ address, nodeName, isRebooted }) => {
+        const current = listed.get(address) ?? [];
+        // After a reboot, a pod on another node may have taken over the address.
+        return isRebooted ? current.every((each) => each.nodeName === nodeName) : isGivenUp(current, nodeOf(nodeName));
+      });
     });
     if (lost.length === 0) return;
 

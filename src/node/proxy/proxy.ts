@@ -245,6 +245,10 @@ class ServiceProxy implements Proxy {
   }
 
   #onSlice(change: InformerChange<EndpointSlice>): void {
+    if (change.type !== "added") {
+      const [old, current] = change.type === "updated" ? [change.old, change.object] : [change.object, undefined];
+      for (const key of serviceKeysOfSlice(old)) this.#lostEndpoints?.observeRemovals(key, old, current);
+    }
     for (const slice of change.type === "updated" ? [change.object, change.old] : [change.object])
       this.#replanServiceOf(slice);
   }
@@ -261,6 +265,7 @@ class ServiceProxy implements Proxy {
   }
 
   #onReboot({ metadata: { name } }: Node): void {
+    this.#markDirty(this.#lostEndpoints?.queueRemovalsOn(name) ?? []);
     for (const slice of this.#slicesOn(new Set([name]))) {
       for (const key of serviceKeysOfSlice(slice)) this.#lostEndpoints?.observeReboot(name, key, slice);
       this.#replanServiceOf(slice);
