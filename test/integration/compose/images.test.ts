@@ -86,6 +86,29 @@ test("a build also stands in for its image while no profile enables the service 
   expect(output).toContain(`does not have the image ${built}@${digestOf("1")}`);
 });
 
+test.each([
+  ["pull", "Skipped"],
+  ["up -d --pull always", "does not have the image"],
+])("%s keeps a restored build while no profile enables the service that builds it", async (words, expected) => {
+  const project = await deploy({ web: {} });
+  const context = releaseContextOf(project.begin());
+  const built = builtImageNameOf(context, "acme/shop");
+  const readPins = () => ImagePins.read(context, ["acme/shop"]);
+  for (const digit of "12") {
+    await load(built, digit);
+    await (await readPins()).save(context, ["acme/shop"]);
+  }
+  const restored = `${built}@${digestOf("1")}`;
+  await (await readPins()).rollBack(context, [restored]);
+  using directory = temporaryDirectory("kubun-build-");
+  const path = `${directory.path}/compose.yaml`;
+  const services = { builder: { build: ".", image: "acme/shop", profiles: ["build"] }, web: { image: "acme/shop" } };
+  await Bun.write(path, JSON.stringify({ services }));
+  const output = await agent(`compose -f ${path} -p shop -n ${project.namespace} ${words}`, "any");
+  expect((await readPins()).resolve("acme/shop")).toBe(restored);
+  expect(output).toContain(expected);
+});
+
 test("a tenant's image or pin does not stand in for a service without build", async () => {
   const file = { db: { image: "postgres:16" } };
   const project = await deploy(file);

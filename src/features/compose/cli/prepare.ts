@@ -63,6 +63,7 @@ export async function prepareProject(
   const { survey, conversion } = await convertFor(handle, loaded, options.oneOff);
   for (const warning of conversion.warnings) handle.warn(warning);
   const services = names.map((name) => ({ project, name, service: project.services[name]! }));
+  // A disabled service is not built, although its last build still supplies the image.
   const builders = services.flatMap((each) =>
     each.service.build ? each.name : (buildingServiceOf(project, serviceImageOf(each)) ?? []),
   );
@@ -79,7 +80,7 @@ export async function prepareProject(
         !service.build && /^(always|daily|weekly|every_|refresh)/.test(options.pull ?? service.pull_policy ?? ""),
     )
     .map(serviceImageOf)
-    .filter((image) => survey.images.isPullable(image) && !buildingServiceOf(project, image));
+    .filter((image) => survey.images.isPullable(image) && !buildingServiceOf(loaded.withAllProfiles, image));
   if (options.dryRun) {
     for (const name of built) handle.warn(`the image of ${name} would be built, and a new image restarts ${name}`);
     for (const image of pulled) handle.warn(`${image} would be pulled, and a new image restarts its services`);

@@ -26,7 +26,7 @@ type Options = OptionsOf<typeof syntax>;
 export const composePullCommand = syntax.runs("non-destructive", composePull);
 
 async function composePull(io: Io, args: readonly string[], options: Options): Promise<void> {
-  const { project } = await readProject(io, options, args);
+  const { project, withAllProfiles } = await readProject(io, options, args);
   const connection = await connectToProject(
     io,
     options.quiet ? { ...options, progress: "quiet" } : options,
@@ -42,7 +42,7 @@ async function composePull(io: Io, args: readonly string[], options: Options): P
     service: project.services[name]!,
   }));
   const isOwn = (each: (typeof services)[number]) =>
-    buildingServiceOf(project, serviceImageOf(each)) !== undefined ||
+    buildingServiceOf(withAllProfiles, serviceImageOf(each)) !== undefined ||
     each.service.pull_policy === "never" ||
     !images.isPullable(serviceImageOf(each));
   for (const image of new Set(services.filter(isOwn).map(serviceImageOf))) handle.report(`image ${image}`, "Skipped");
