@@ -316,6 +316,19 @@ test("a partial up warns if it leaves out a change to another service's protecti
   expect(project.warnings).toEqual([expect.stringContaining('run "agent compose up -d web"')]);
 });
 
+test("a partial up warns if it leaves a route open that the files withhold", async () => {
+  const labels = routeWith("withheld.localhost");
+  const open = { db: {}, web: { expose: [80], labels } };
+  const project = await deploy(open);
+  await project.up(open, { services: ["db"] });
+  expect(project.warnings).toEqual([]);
+  const web = { ...open.web, labels: { ...labels, "traefik.http.routers.site.middlewares": "auth@file" } };
+  await project.up({ ...open, web }, { services: ["db"] });
+  expect(project.warnings).toEqual([expect.stringContaining('run "agent compose up -d web"')]);
+  await project.up({ ...open, web }, { services: ["web"] });
+  expect([project.warnings, await project.objects(/^Ingress/)]).toEqual([[], []]);
+});
+
 test("up asks before it takes a host from a variable that another user may have stored", async () => {
   const project = await deploy({ web: {} });
   using directory = temporaryDirectory("kubun-host-");

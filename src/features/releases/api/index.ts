@@ -37,7 +37,7 @@ export { findUnusedConfigs } from "./references.ts";
 export { isCompletedRelease, type Release, type ReleaseChange, type ReleaseSource, shortCommit } from "./release.ts";
 export { type AcceptedRisks, describeRisk, type Risk } from "./risks.ts";
 export { findHostRisks } from "./host-risks.ts";
-export { hostRisksOf, isProtectedRoute } from "./route-risks.ts";
+export { hostRisksOf, isProtectedRoute, removesRoute } from "./route-risks.ts";
 export { volumeRisksOf } from "./volume-risks.ts";
 export { builtImageNameOf, ImagePins, pinImage, pinsNameOf, updatePulledPins } from "./image-pins.ts";
 export { deletePullPods } from "./pull-pod.ts";

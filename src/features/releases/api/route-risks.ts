@@ -78,6 +78,13 @@ export function hostRisksOf(manifests: readonly KubeObject[], present: readonly 
   });
 }
 
+/** Reports whether an Ingress in `before` has a host and path that no Ingress in `after` has. */
+export function removesRoute(before: readonly KubeObject[], after: readonly KubeObject[]): boolean {
+  const keysOf = (objects: readonly KubeObject[]) =>
+    new Set(routesOf(objects).map(({ host, path, isExact }) => `${host} ${path} ${isExact}`));
+  return !keysOf(before).isSubsetOf(keysOf(after));
+}
+
 const isPartOf = (part: object = {}, whole: object = {}): boolean => equalJson({ ...whole, ...part }, whole);
 
 const routesOf = (objects: readonly KubeObject[]): readonly Route[] =>

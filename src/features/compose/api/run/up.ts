@@ -27,6 +27,7 @@ import {
   type ReleaseChange,
   type ReleaseSource,
   removedManifestsOf,
+  removesRoute,
   requireAccepted,
   resourceOf,
   type Risk,
@@ -209,13 +210,16 @@ async function planUp(
   if (plan.changes.length > 0) warnOfReplacedRelease(handle, state.history.at(-1)?.release, options.source);
   for (const name of servicesWithUnappliedProtection(conversion, state.present, declaration.applied))
     handle.warn(
-      `the files change how the routes of ${name} are protected; to apply that, run "agent compose up -d ${name}"`,
+      `the files remove a route of ${name} or change its protection; to apply that, run "agent compose up -d ${name}"`,
     );
   const hostRisks = conversion.hasStoredHosts ? await findHostRisks(handle, declaration.applied, state.present) : [];
   return { state, names, plan, hostRisks };
 }
 
-/** A route belongs to its backend, although the labels of any service can protect it. Pure. */
+/**
+ * A route belongs to its backend, although the labels of any service can protect it. A removed route counts too, because
+ * the conversion withholds a route whose protection it cannot translate. Pure.
+ */
 function servicesWithUnappliedProtection(
   { services }: ConvertedProject,
   present: readonly KubeObject[],
@@ -228,7 +232,8 @@ function servicesWithUnappliedProtection(
     const named = routes.flatMap(({ metadata }) => Object.values(metadata.annotations ?? {}));
     const secrets = objects.filter(({ kind, metadata }) => kind === "Secret" && named.includes(metadata.name!));
     const hasNewSecret = secrets.some((each) => !equalJson(dataOf(each), dataOf(findObject(present, each))));
-    return hasNewSecret || hostRisksOf(routes, present).length > 0 ? [name] : [];
+    const live = present.filter((each) => composeServiceOf(each) === name);
+    return hasNewSecret || hostRisksOf(routes, present).length > 0 || removesRoute(live, objects) ? [name] : [];
   });
 }
 
