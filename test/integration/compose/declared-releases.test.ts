@@ -346,6 +346,35 @@ test("up asks before it takes a host from a variable that another user may have 
   await compose("up -d --yes");
 });
 
+test.each([
+  { role: "edit", mayClaimHosts: false, isReviewed: true, asks: false },
+  { role: "admin", mayClaimHosts: false, isReviewed: true, asks: false },
+  { role: "admin", mayClaimHosts: false, isReviewed: false, asks: true },
+  { role: "edit", mayClaimHosts: true, isReviewed: true, asks: true },
+])("up asks about a stored host unless admission is known to check the user's hosts: %j", async (row) => {
+  const project = await deploy({ web: {} });
+  const { namespace } = project;
+  const user = `user-of-${namespace}`;
+  await edit(project, `create rolebinding tenant --clusterrole ${row.role} --user ${user}`);
+  if (row.mayClaimHosts) {
+    await agent(`create clusterrole ${user} --verb create --resource hostclaims`);
+    await agent(`create clusterrolebinding ${user} --clusterrole ${user} --user ${user}`);
+  }
+  const transport = async (request: Request) => {
+    if (!row.isReviewed && request.url.endsWith("/selfsubjectaccessreviews")) return new Response("", { status: 403 });
+    request.headers.set("impersonate-user", user);
+    return cluster.fetch(request);
+  };
+  using directory = temporaryDirectory("kubun-host-");
+  const path = `${directory.path}/compose.yaml`;
+  const web = { image: "app", expose: [80], "x-kubun": { host: "${DOMAIN}" } };
+  await Bun.write(path, JSON.stringify({ services: { web } }));
+  const compose = `compose -f ${path} -p shop -n ${namespace}`;
+  await agent(`${compose} env set DOMAIN=${namespace}.localhost`);
+  const output = await agent(`${compose} up -d`, row.asks ? 1 : 0, { transport });
+  expect(output.includes("with your permissions")).toBe(row.asks);
+});
+
 test("a rollback leaves a service on the node of its claim", async () => {
   const fileOf = (node: string) => ({ db: { volumes: ["data:/data"], "x-kubun": { node } } });
   const [node] = (await cluster.client.list(resourceReferences.nodes)).items;
