@@ -418,6 +418,17 @@ describe("a backup", () => {
     expect((await api.get(backups, "older")).status).toEqual(elsewhere.status);
   });
 
+  test("accepts a recreated repository after the backup that pinned its key is gone", async () => {
+    const { run, restic } = await start();
+    await addVolumes("db");
+    const repositories = [{ location: bucket, name: "m1", keyDigest: "lost" }];
+    await addBackup(api, "old", { status: { volumes: [savedVolume("db")], repositories } });
+    await run();
+    expect([...restic.repositories.keys()]).toContain(`${bucket} m1`);
+    await api.remove(backups, "new");
+    expect(await run()).toMatchObject({ phase: "Completed", errors: [] });
+  });
+
   test("saves and restores the images that it can, and names the others", async () => {
     const { run, context, clusterTags } = await start({
       images: {

@@ -120,6 +120,8 @@ export interface UncheckedRepository extends RepositoryName {
 export interface PinnedRepository extends RepositoryName {
   /** SHA-256 of the master key, in hex. Absent if the backup did not open the repository. */
   readonly keyDigest?: string | undefined;
+  /** A later backup found the repository missing and created a new one, which this backup says nothing about. */
+  readonly recreated?: boolean;
 }
 
 export interface SnapshotCopy {
@@ -276,7 +278,12 @@ export const { reference: backups, definition: backupDefinition } = defineBundle
     startTime: stringProperty,
     completionTime: stringProperty,
     repositories: arrayProperty(
-      objectProperty({ location: stringProperty, name: stringProperty, keyDigest: stringProperty }),
+      objectProperty({
+        location: stringProperty,
+        name: stringProperty,
+        keyDigest: stringProperty,
+        recreated: { type: "boolean" },
+      }),
     ),
     keyMismatchError: stringProperty,
     volumes: arrayProperty(

@@ -430,7 +430,10 @@ export class BackupRun {
         const backup = await undefinedIfNotFound(this.#context.client.get(backups, { name: metadata.name }));
         if (backup === undefined) return;
         const findings = backupCopyCheckStatusOf(backup, new Map([[key, { snapshotIds: [] }]]), newestSequence);
-        await patchBackupStatus(this.#context.client, backup, findings);
+        // The old key must not count again if this backup is deleted, or is interrupted before it pins the new key.
+        const others = backup.status!.repositories?.filter((each) => repositoryKeyOf(each) !== key) ?? [];
+        const repositories = [...others, { location: name.location, name: name.name, recreated: true }];
+        await patchBackupStatus(this.#context.client, backup, { ...findings, repositories });
       });
     }
   }

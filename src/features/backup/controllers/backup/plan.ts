@@ -249,14 +249,12 @@ export interface RepositoryHistory {
   readonly keyDigest: string | undefined;
 }
 
-/**
- * Returns what the Backups record about a repository. The most recently pinned key digest wins, because a lost node
- * repository is recreated with a new key.
- */
+/** Returns what the Backups record about a repository since it was last recreated. The latest pinned key digest wins. */
 export function repositoryHistoryOf(name: RepositoryName, all: readonly Backup[]): RepositoryHistory {
   const isSame = (other: RepositoryName) => repositoryKeyOf(other) === repositoryKeyOf(name);
-  const snapshots = finishedBackups(all).flatMap(snapshotsOf).filter(isSame);
-  const pinned: PinnedRepository | undefined = all
+  const current = all.filter(({ status }) => !status?.repositories?.some((each) => isSame(each) && each.recreated));
+  const snapshots = finishedBackups(current).flatMap(snapshotsOf).filter(isSame);
+  const pinned: PinnedRepository | undefined = current
     .toSorted(compareBackups)
     .flatMap(({ status }) => status?.repositories ?? [])
     .findLast((each) => isSame(each) && each.keyDigest !== undefined);
