@@ -56,6 +56,15 @@ test("the tier table lists each test file's required tools", () => {
   expect(missing).toEqual([]);
 });
 
+test("a test file that needs btrfs gets its tools, and mounts in its own namespace", () => {
+  const users = files.filter((file) => /\bcannotRun\([^)]*\bnoBtrfs\b/.test(readFileSync(file, "utf8")));
+  expect(users).not.toEqual([]);
+  for (const file of users) {
+    const { environment, downloads } = testFileConfigOf(file);
+    expect([file, environment !== "shared", downloads.includes("btrfs")]).toEqual([file, true, true]);
+  }
+});
+
 /** Expands braces: `a/{b,c}` becomes `a/b` and `a/c`. */
 function alternativesOf(glob: string): readonly string[] {
   const [braces, list] = /\{([^{}]*)\}/.exec(glob) ?? [];

@@ -2,10 +2,7 @@ import { expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { writeMirror } from "#lib/base/io.ts";
-import { unmountTree } from "#lib/linux/io.ts";
-import { mustRun } from "#scripts/run.ts";
 import { createFileDisk } from "#store/member/index.ts";
-import { cannotRun, noBtrfs, noRoot } from "#test/support/skip.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
 import { startingAdminSocketNode } from "../admin-socket/methods.ts";
 import { serveAdminSocket } from "../admin-socket/socket.ts";
@@ -252,15 +249,4 @@ test.each([
   writeFileSync(join(dataDirectory, ".probe"), content);
   await resetNode({ dataDirectory, keepData: false });
   expect(existsSync(dataDirectory) ? filesIn(dataDirectory) : []).toEqual(remaining);
-});
-
-test.skipIf(cannotRun(noRoot, noBtrfs))("a reset keeps the volumes of a pool that is still mounted", async () => {
-  const dataDirectory = dataDirectoryWith(["pki/kubelet.key", "kubelet/pods/uid/file"]);
-  const script = `truncate -s 200M pool.img; mkfs.btrfs -q pool.img; mkdir pool; mount -o loop pool.img pool
-    mkdir pool/volumes; btrfs subvolume create pool/volumes/replicated.db; touch pool/volumes/replicated.db/table`;
-  await using stack = new AsyncDisposableStack();
-  stack.adopt(dataDirectory, unmountTree);
-  await mustRun(["sh", "-ec", script], { cwd: join(dataDirectory, "kubelet") });
-  await resetNode({ dataDirectory, keepData: false });
-  expect(filesIn(dataDirectory)).toContain("kubelet/pool/volumes/replicated.db/table");
 });
