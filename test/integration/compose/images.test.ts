@@ -109,6 +109,26 @@ test.each([
   expect(output).toContain(expected);
 });
 
+test.each(["pull", "up -d --pull always"])(
+  "%s updates an image that a disabled service has never built",
+  async (words) => {
+    const project = await deploy({ web: {} });
+    using directory = temporaryDirectory("kubun-build-");
+    const path = `${directory.path}/compose.yaml`;
+    const services = { dev: { build: ".", image: "acme/shop", profiles: ["dev"] }, web: { image: "acme/shop" } };
+    await Bun.write(path, JSON.stringify({ services }));
+    const compose = `compose -f ${path} -p shop -n ${project.namespace}`;
+    await agent(`${compose} up -d`, "any");
+    const current = await resolve(project, "acme/shop");
+    const outdated = `acme/shop@${digestOf("7")}`;
+    const context = releaseContextOf(project.begin());
+    await (await ImagePins.read(context)).rollBack(context, [outdated]);
+    expect(await resolve(project, "acme/shop")).toBe(outdated);
+    await agent(`${compose} ${words}`, "any");
+    expect(await resolve(project, "acme/shop")).toBe(current);
+  },
+);
+
 test("a tenant's image or pin does not stand in for a service without build", async () => {
   const file = { db: { image: "postgres:16" } };
   const project = await deploy(file);

@@ -5,7 +5,7 @@ import { type Io, UsageError } from "#cli/index.ts";
 import { uploadImageArchive } from "#features/registry/cli/send-archive.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
 import { localRegistry, normalizeImageName } from "#node/runtime/images/index.ts";
-import { builtImageNameOf } from "#features/releases/api/index.ts";
+import { builtImageNameOf, type ImagePins } from "#features/releases/api/index.ts";
 import { isDigestReference } from "#api/index.ts";
 import {
   type LoadedProject,
@@ -38,6 +38,10 @@ export const buildingServiceOf = (project: Project, image: string): string | und
     ([name, service]) =>
       service.build && normalizeImageName(serviceImageOf({ project, name, service })) === normalizeImageName(image),
   )?.[0];
+
+/** A disabled service is not built, so it supplies its image only if the cluster has an earlier build. */
+export const isRegistryImage = ({ project, withAllProfiles }: LoadedProject, pins: ImagePins, image: string): boolean =>
+  pins.isPullable(image) && !buildingServiceOf(pins.isLoaded(image) ? withAllProfiles : project, image);
 
 /** Builds each distinct `build` section once. The namespace must exist. Returns the digests by image name. */
 export async function buildServices(

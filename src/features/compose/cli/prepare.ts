@@ -21,7 +21,7 @@ import {
   serviceImageOf,
   type TargetCluster,
 } from "../api/index.ts";
-import { buildingServiceOf, buildServices } from "./build-image.ts";
+import { buildingServiceOf, buildServices, isRegistryImage } from "./build-image.ts";
 import { localFiles } from "./local-files.ts";
 import { type ProjectConnection, findProject, type ProjectOptions, quietIf, type ServiceSelection } from "./project.ts";
 
@@ -80,7 +80,7 @@ export async function prepareProject(
         !service.build && /^(always|daily|weekly|every_|refresh)/.test(options.pull ?? service.pull_policy ?? ""),
     )
     .map(serviceImageOf)
-    .filter((image) => survey.images.isPullable(image) && !buildingServiceOf(loaded.withAllProfiles, image));
+    .filter((image) => isRegistryImage(loaded, survey.images, image));
   if (options.dryRun) {
     for (const name of built) handle.warn(`the image of ${name} would be built, and a new image restarts ${name}`);
     for (const image of pulled) handle.warn(`${image} would be pulled, and a new image restarts its services`);
