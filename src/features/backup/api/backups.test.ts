@@ -152,12 +152,18 @@ test.each<[string, Backup, string | undefined]>([
   expect(unsaved ? undefined : wanted[1]!.source).toBe(source);
 });
 
-test("retention keeps the backup that a volume was restored from until the volume has its own", () => {
-  const expiredAfter = (newest: BackedUpVolume) =>
-    expiredBackups(
-      [backupWithUid(2, newest), backupWithUid(1, oldWal)],
-      { last: 1, daily: 0, weekly: 0, monthly: 0 },
-      retentionExceptionsOf([restoredWal], [], []),
-    );
-  expect([oldWal, backedUp("wal")].map(expiredAfter).map(namesOf)).toEqual([[], ["b1"]]);
+const ownBackup = backupWithUid(3, backedUp("wal"));
+const failed = { request: "1", time: "", error: "a pack is missing" };
+
+test.each<[string, Backup, string[]]>([
+  ["no backup", backupWithUid(3, oldWal), ["b2"]],
+  ["only a damaged backup", { ...ownBackup, status: { ...ownBackup.status!, verification: failed } }, []],
+  ["an intact backup", ownBackup, ["b2", "b1"]],
+])("retention keeps a restored volume's source until it has an intact copy: %s", (_, newest, expected) => {
+  const expired = expiredBackups(
+    [newest, backupWithUid(2, oldWal), backupWithUid(1, oldWal)],
+    { last: 1, daily: 0, weekly: 0, monthly: 0 },
+    retentionExceptionsOf([restoredWal], [], []),
+  );
+  expect(namesOf(expired)).toEqual(expected);
 });
