@@ -139,6 +139,9 @@ describe.skipIf(cannotRun(skipReason, noBtrfs))("replicated volumes on two nodes
     const { parameters, detail } = await machines.untilProblem("VolumeHasNewerFiles");
     expect(detail).toMatch(/standby copy, with the writes before \d{4}-/);
     const [node, directory] = String(parameters!["directory"]).split("/");
+    expect(await machines.cli("volume", "delete", `${node}/${directory}`, "--dry-run")).toMatch(
+      /last claim was default\/data\. They are a standby copy from \d{4}-.* may hold the only copy/,
+    );
     expect([node, await keeper.sh(`cat ${poolOf(keeper)}/volumes/${directory}/newer`)]).toEqual([
       keeper.name,
       "newer\n",
