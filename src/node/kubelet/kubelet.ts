@@ -98,6 +98,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
     createVolumeSubsystem(base, {
       node,
       boundPods: () => boundPods.list(),
+      podsSynced: boundPods.synced,
       callPlugin,
       watchPlugin,
       reachPeer: options.reachPeer,

@@ -20,7 +20,7 @@ export type StorageOptions = Omit<PodStorageOptions, "plugins" | "monitor"> &
   Omit<CsiVolumesOptions, "drivers" | "monitor"> &
   CsiDriversOptions &
   VolumeInventoryOptions &
-  Omit<LocalVolumesOptions, "inventory" | "freezes" | "usersOf" | "paths" | "pool"> &
+  Omit<LocalVolumesOptions, "inventory" | "freezes" | "usersOf" | "pendingUsersOf" | "paths" | "pool"> &
   Omit<VolumePathGuardOptions, "monitor"> &
   PodMountsOptions;
 
@@ -40,6 +40,7 @@ export function createStorage(options: StorageOptions) {
     pool,
     isOffline: () => isOffline(options.client),
     usersOf: (path) => pods.usersOf(path),
+    pendingUsersOf: (claims) => pods.pendingUsersOf(claims),
   });
   // Local volumes are represented as CSI volumes, so their plugin must come first.
   const plugins = [local, csi, createNfsVolumes(options, monitor), createHostPathPlugin(options, paths)];

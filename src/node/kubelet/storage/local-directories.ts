@@ -34,7 +34,7 @@ export function localPathOf(directory: string, kind: LocalStorageKind, name: str
  * - `partial`: the directory while it is being built.
  * - `records`: what `partial` contains so far.
  * - `removed`: the directory while it is being deleted.
- * - `label`: the claim's name, for people who find the directory without its cluster.
+ * - `label`: the claim's name, for a restarted kubelet, and for people who find the directory without its cluster.
  * - `identity`: the marker that tells the directory from an empty stand-in.
  */
 export const siblingPath = (path: string, what: "partial" | "records" | "removed" | "label" | "identity"): string =>

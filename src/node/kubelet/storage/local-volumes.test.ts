@@ -9,7 +9,7 @@ import type { KubeletEvents } from "../events.ts";
 import { createInMemoryKubeletHost } from "../memory-host.ts";
 import { PodFreezeTracker } from "./freezes.ts";
 import { LocalVolumes, type LocalVolumesOptions } from "./local-volumes.ts";
-import type { VolumeConsumer } from "./pod-storage.ts";
+import { PodStorage, type PodStorageOptions, type VolumeConsumer } from "./pod-storage.ts";
 import { InconsistentCopyError, type VolumeWriters } from "./storage-host.ts";
 
 const source = { from: { kind: "localVolumes", handle: "data" }, sizeBytes: 0, mayBeMissing: false } as const;
@@ -46,6 +46,7 @@ function start(users: readonly VolumeConsumer[] = [], options: Partial<LocalVolu
     directory: "/kubelet",
     inventory,
     usersOf: (path) => (path === "/kubelet/volumes/data" ? users : []),
+    pendingUsersOf: async () => [],
     reachPeer: undefined,
     paths: {
       resolve: async (path) => ({ path }),
@@ -143,6 +144,31 @@ test("a pod freeze emits an event, is visible to probes, and ends when the copy 
   expect(reported).toEqual(["Normal Frozen: The pod was frozen for 250 ms, for a copy of the claim files"]);
   const answers = [freezes.wasFrozen("uid-of-db", beforeMs), freezes.wasFrozen("uid-of-db", world.clock.monotonicMs())];
   expect([...answers, freezes.wasFrozen("other", beforeMs)]).toEqual([true, false, false]);
+});
+
+test.each<[string, object, object, string[]]>([
+  ["a writer", {}, {}, ["uid-of-db"]],
+  ["a reader", { readOnly: true }, {}, []],
+  ["a pod of another claim", { claimName: "other" }, {}, []],
+  ["a pod of another namespace", {}, { metadata: { ...pod.metadata, namespace: "wiki" } }, []],
+  ["a pod that has ended", {}, { status: { phase: "Succeeded" } }, []],
+])("a copy just after a kubelet restart freezes only the writers: %s", async (_, use, change, podUids) => {
+  const volumes = [{ name: "v", persistentVolumeClaim: { claimName: "files", ...use } }];
+  const synced = Promise.withResolvers<void>();
+  const bound: Pod[] = [];
+  const storage = new PodStorage({
+    client: { get: async () => userWith({ [localVolumeAnnotations.freezeTimeout]: "30s" }).claim },
+    references: { claim: () => undefined },
+    pods: () => bound,
+    podsSynced: synced.promise,
+  } as unknown as PodStorageOptions);
+  const { setUp, ask, running } = start([], { pendingUsersOf: (claims) => storage.pendingUsersOf(claims) });
+  await setUp({});
+  await ask("a");
+  bound.push({ ...pod, spec: { containers: [], volumes }, ...change });
+  synced.resolve();
+  await ask("a");
+  expect(running.get("a")!.writers).toEqual({ podUids, freezeMsMax: podUids.length > 0 ? 30_000 : 10_000 });
 });
 
 test.each(["soon", "0", "11m"])("the freeze timeout %p is rejected", async (text) => {

@@ -18,7 +18,7 @@ import {
   type VolumeTransferRequest,
 } from "#api/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
-import { parseDuration, repeat, Semaphore, type World } from "#lib/base/index.ts";
+import { parseDuration, repeat, Semaphore, untilAborted, type World } from "#lib/base/index.ts";
 import { podsDirectoryOf, temporaryMountsDirectoryOf } from "../base.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
@@ -32,10 +32,12 @@ import {
   localParentsOf,
   localStorageKinds,
   localPathOf,
+  parseVolumeMetadata,
   siblingPath,
   type VolumeMetadata,
+  volumeMetadataBytesMax,
 } from "./local-directories.ts";
-import type { VolumeConsumer } from "./pod-storage.ts";
+import type { PodStorage, VolumeConsumer } from "./pod-storage.ts";
 import type { LocalCopyPaths, LocalVolumeRestore, ResolvePeer, VolumeArchiveRequest } from "./storage-host.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
 import type { VolumePool } from "./volume-pool.ts";
@@ -58,6 +60,8 @@ export interface LocalVolumesOptions {
   readonly isOffline?: () => boolean;
   /** Returns the pods for which a directory is set up. */
   readonly usersOf: (path: string) => readonly VolumeConsumer[];
+  /** Returns the pods that may be running with one of the claims, although this kubelet has not set it up yet. */
+  readonly pendingUsersOf: PodStorage["pendingUsersOf"];
   /** Connects to another node, to fetch volumes from it. */
   readonly reachPeer: ResolvePeer | undefined;
 }
@@ -302,10 +306,11 @@ export class LocalVolumes implements VolumePlugin {
     signal: AbortSignal,
     { writers = [], isSnapshotOnly }: { readonly writers?: readonly Pod[]; readonly isSnapshotOnly?: true } = {},
   ): Promise<void> {
-    const { host, events, freezes, usersOf } = this.#options;
+    const { host, events, freezes, usersOf, pendingUsersOf } = this.#options;
+    const pending = await untilAborted(pendingUsersOf(await this.#claimsOf(directories)), signal);
     await this.#recovered;
     const resolved = await this.resolveSources(directories, { allowsImport: isSnapshotOnly });
-    const mounting = resolved.flatMap(({ from }) => usersOf(from));
+    const mounting = [...resolved.flatMap(({ from }) => usersOf(from)), ...pending];
     const others = writers.filter(({ metadata }) => !mounting.some(({ pod }) => pod.metadata.uid === metadata.uid));
     const users = [
       ...mounting.filter(({ pod, readOnly }) => !readOnly && !isMountOnlyPod(pod)),
@@ -335,6 +340,14 @@ export class LocalVolumes implements VolumePlugin {
     } finally {
       onFreeze(false);
     }
+  }
+
+  /** Returns the claims that the sources were last mounted for, as `namespace/name`. */
+  async #claimsOf(directories: readonly LocalCopyPaths[]): Promise<readonly string[]> {
+    const { host, directory } = this.#options;
+    const volumes = directories.filter(({ from }) => localParentsOf(directory, "localVolumes").includes(dirname(from)));
+    const labels = volumes.map(({ from }) => host.readFile(siblingPath(from, "label"), volumeMetadataBytesMax));
+    return (await Promise.all(labels)).flatMap((label) => parseVolumeMetadata(label).claim ?? []);
   }
 
   /**

@@ -4,6 +4,7 @@
  * @see k8s.io/kubernetes/pkg/kubelet/volumemanager
  */
 import {
+  claimUsersOf,
   isBoundTo,
   isControlledBy,
   isReason,
@@ -11,7 +12,7 @@ import {
   nodePredicateFromSelector,
   storageBytes,
 } from "#api/index.ts";
-import { type Client, clientForPod, resourceReferences } from "#api/client/index.ts";
+import { type Client, clientForPod, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
 import type { Node, PersistentVolume, PersistentVolumeClaim, Pod, Volume } from "#api/types/core.v1.ts";
 import { errorMessage, raceTimeout, type World } from "#lib/base/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
@@ -36,6 +37,8 @@ export interface PodStorageOptions {
   readonly runtime: Pick<Runtime, "listSandboxes" | "listContainers">;
   readonly node: () => Node | undefined;
   readonly pods: () => Iterable<Pod>;
+  /** Resolves once `pods` is complete. */
+  readonly podsSynced: Promise<void>;
 }
 
 export const isPluginVolume = ({ persistentVolumeClaim, ephemeral, csi, nfs }: Volume): boolean =>
@@ -140,6 +143,31 @@ export class PodStorage {
       if (entry === undefined) return [];
       return [{ pod: entry.pod, claim: this.#claimOf(entry.pod, entry.volume), readOnly: entry.ready.readOnly }];
     });
+  }
+
+  /**
+   * Returns the pods for which one of the claims (`namespace/name`) is not set up yet. After a kubelet restart, their
+   * containers are already running.
+   */
+  async pendingUsersOf(claims: readonly string[]): Promise<readonly VolumeConsumer[]> {
+    const { client, pods, podsSynced } = this.#options;
+    await podsSynced;
+    const users = claims.flatMap((key) => {
+      const [namespace, name] = key.split("/") as [string, string];
+      return claimUsersOf([...pods()], { namespace, name }).flatMap((pod) => {
+        const volume = specOf(pod).volumes!.find((each) => claimNameOf(pod, each) === name)!;
+        return this.get(pod, volume.name) ? [] : [{ pod, volume, namespace, name }];
+      });
+    });
+    return Promise.all(
+      users.map(async ({ pod, volume, namespace, name }) => ({
+        pod,
+        claim:
+          this.#claimOf(pod, volume) ??
+          (await undefinedIfNotFound(client.get(resourceReferences.persistentVolumeClaims, { namespace, name }))),
+        readOnly: isReadOnly(pod, volume),
+      })),
+    );
   }
 
   async tearDown(podUid: string): Promise<void> {

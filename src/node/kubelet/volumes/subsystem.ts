@@ -72,6 +72,7 @@ export interface VolumeSubsystemOptions {
   readonly node: Pick<NodeSubsystem, "object" | "follow" | "refresh">;
   /** Returns the pods that are bound to this node. */
   readonly boundPods: () => Iterable<Pod>;
+  readonly podsSynced: Promise<void>;
   readonly callPlugin: PluginCall;
   readonly watchPlugin: PluginWatch;
   readonly reachPeer: LocalVolumesOptions["reachPeer"];
@@ -80,7 +81,15 @@ export interface VolumeSubsystemOptions {
 
 export function createVolumeSubsystem(
   base: KubeletDependencies,
-  { node, boundPods, callPlugin: call, watchPlugin: watch, reachPeer, admitHostPaths }: VolumeSubsystemOptions,
+  {
+    node,
+    boundPods,
+    podsSynced,
+    callPlugin: call,
+    watchPlugin: watch,
+    reachPeer,
+    admitHostPaths,
+  }: VolumeSubsystemOptions,
 ): VolumeSubsystem {
   const { world, client, host, events, nodeName, directory, podDirectory, driverDirectory } = base;
   const listeners: ((podUid: string | undefined) => void)[] = [];
@@ -112,6 +121,7 @@ export function createVolumeSubsystem(
     reachPeer,
     node: () => node.object,
     pods: boundPods,
+    podsSynced,
     runtime: base.runtime,
     onUsable: onChange,
     onInUseChanged: node.refresh,
