@@ -183,6 +183,18 @@ test("the copy of a volume that was unmounted meanwhile is not reported as saved
   );
 });
 
+test.each([
+  [5_000, '"snapshotId":"m2"'],
+  [60_000, "its pod no longer mounts it"],
+])("a job waits briefly for a restarted kubelet that sets up the volume after %d ms", async (delayMs, expected) => {
+  const { world, state, save } = start();
+  state.isMounted = false;
+  world.clock.after(delayMs, () => {
+    state.isMounted = true;
+  });
+  expect(await save({ volumes: [mounted], repositories: [repositoryOf("m2")] })).toContain(expected);
+});
+
 test("timestamps are trusted only if the last read of every copy succeeded", async () => {
   const { save } = start();
   const readsAll = async (...labels: string[]) =>

@@ -1,6 +1,6 @@
 /** Backs up and restores this node's volumes with restic. The leader decides when, and to which repositories. */
 import type { Pod } from "#api/types/core.v1.ts";
-import { errorMessage, Semaphore } from "#lib/base/index.ts";
+import { errorMessage, Semaphore, sleep } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import type { KubeletEvents, LocalVolumes } from "#node/kubelet/public.ts";
 import {
@@ -41,6 +41,8 @@ interface Hooks {
 
 /** Post hooks release locks, so they get at least this much time in total, even if the hook budget is used up. */
 const cleanupMsMin = 10_000;
+const mountWaitMs = 20_000;
+const mountPollMs = 250;
 
 export class VolumeBackups {
   readonly #options: VolumeBackupsOptions;
@@ -86,6 +88,7 @@ export class VolumeBackups {
 
   async #save(job: VolumeBackupJob, control: BackupJobControl): Promise<VolumeBackupResult> {
     await this.#options.started;
+    await this.#waitForMounts(job, control.signal);
     control.signal.throwIfAborted();
     control.onProgress("reading files");
     const pods = this.#podsOf(job);
@@ -94,6 +97,16 @@ export class VolumeBackups {
     // Hooks write to the volumes and must not wait for restic, so volumes with hooks are always copied first.
     const hasHooks = hooks.before.length + hooks.after.length > 0;
     return (hasHooks ? undefined : await this.#saveInPlace(job, control)) ?? this.#saveCopies(job, hooks, control);
+  }
+
+  /** A restarted kubelet knows its pods before it has set up their volumes again. */
+  async #waitForMounts(job: VolumeBackupJob, signal: AbortSignal): Promise<void> {
+    const { clock, mountPathOf } = this.#options;
+    const isPending = (pod: Pod) =>
+      job.volumes.some(({ mount }) => mount?.podUid === pod.metadata.uid && !mountPathOf(pod, mount.volumeName));
+    const endMs = clock.monotonicMs() + mountWaitMs;
+    while (this.#podsOf(job).some(isPending) && clock.monotonicMs() < endMs && !signal.aborted)
+      await sleep(clock, mountPollMs);
   }
 
   #podsOf({ podUids }: VolumeBackupJob): readonly Pod[] {
