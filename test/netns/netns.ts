@@ -96,7 +96,7 @@ export class TestNamespace implements Disposable {
   }
 }
 
-interface ConnectOptions {
+export interface ConnectOptions {
   readonly from?: string;
   /** Only with `from`. Default: any. */
   readonly fromPort?: number;

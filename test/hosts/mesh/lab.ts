@@ -7,7 +7,7 @@ import { PacketSocket } from "#lib/linux/io.ts";
 import { RouteSocket, writeSysctl } from "#lib/netlink/index.ts";
 import type { MeshMember } from "#node/network/paths/member.ts";
 import { mustRun } from "#scripts/run.ts";
-import { TestNamespace, UdpSocket } from "../../netns/netns.ts";
+import { type ConnectOptions, TestNamespace, UdpSocket } from "../../netns/netns.ts";
 import { eventually } from "../../support/eventually.ts";
 import { testDirectory } from "../../support/test-directory.ts";
 import type { Site } from "../internet.ts";
@@ -143,11 +143,11 @@ export class LabNode implements AsyncDisposable {
   }
 
   /** Sends many full-size packets with `text` to another node's pod, which must see the sending pod's address. */
-  send(other: LabNode, text = "hello"): void {
+  send(other: LabNode, text = "hello", options: ConnectOptions = {}): void {
     const stream = text.repeat(10_000 / text.length);
     for (const [index, address] of other.podAddresses.entries()) {
       using listener = other.pod.listen(address);
-      using connection = this.pod.connect(address, listener.port);
+      using connection = this.pod.connect(address, listener.port, options);
       using accepted = listener.accept();
       connection.write(stream);
       let received = "";

@@ -129,13 +129,15 @@ describe.skipIf(cannotRun(noRoot))(`WireGuard ${inKernel ? "in the kernel" : "in
     const seeds = () =>
       all.flatMap(({ directory }) => readFileSync(join(directory, "paths.json"), "utf8").match(/[\w+/]{43}=/g)!);
     const stolen = new Set(seeds());
+    // Nodes that switch together may lose a handshake, which WireGuard repeats after 5 s.
+    const send = (from: LabNode, to: LabNode) => from.send(to, "hello", { timeoutMs: 20_000 });
     for (const each of all) each.replaceKeys();
     while (seeds().some((seed) => stolen.has(seed))) {
-      shop.send(home);
+      send(shop, home);
       await Bun.sleep(100);
     }
-    shop.send(home);
-    home.send(server);
+    send(shop, home);
+    send(home, server);
   });
 
   step("sends nothing while its device and its rules are gone", async () => {
