@@ -146,18 +146,14 @@ test("a pod freeze emits an event, is visible to probes, and ends when the copy 
   expect([...answers, freezes.wasFrozen("other", beforeMs)]).toEqual([true, false, false]);
 });
 
-test.each<[string, object, object, string[]]>([
-  ["a writer", {}, {}, ["uid-of-db"]],
-  ["a reader", { readOnly: true }, {}, []],
-  ["a pod of another claim", { claimName: "other" }, {}, []],
-  ["a pod of another namespace", {}, { metadata: { ...pod.metadata, namespace: "wiki" } }, []],
-  ["a pod that has ended", {}, { status: { phase: "Succeeded" } }, []],
-])("a copy just after a kubelet restart freezes only the writers: %s", async (_, use, change, podUids) => {
+/** Copies a volume on a kubelet that learns of the pod only later, and has not set up its volume. */
+async function writersAfterRestart(use: object, change: object, get: () => Promise<unknown>): Promise<VolumeWriters> {
   const volumes = [{ name: "v", persistentVolumeClaim: { claimName: "files", ...use } }];
+  const containers = [{ name: "main", volumeMounts: [{ name: "v", mountPath: "/data" }] }];
   const synced = Promise.withResolvers<void>();
   const bound: Pod[] = [];
   const storage = new PodStorage({
-    client: { get: async () => userWith({ [localVolumeAnnotations.freezeTimeout]: "30s" }).claim },
+    client: { get },
     references: { claim: () => undefined },
     pods: () => bound,
     podsSynced: synced.promise,
@@ -165,10 +161,33 @@ test.each<[string, object, object, string[]]>([
   const { setUp, ask, running } = start([], { pendingUsersOf: (claims) => storage.pendingUsersOf(claims) });
   await setUp({});
   await ask("a");
-  bound.push({ ...pod, spec: { containers: [], volumes }, ...change });
+  bound.push({ ...pod, spec: { containers, volumes }, ...change });
   synced.resolve();
   await ask("a");
-  expect(running.get("a")!.writers).toEqual({ podUids, freezeMsMax: podUids.length > 0 ? 30_000 : 10_000 });
+  return running.get("a")!.writers;
+}
+
+test.each<[string, object, object, string[]]>([
+  ["a writer", {}, {}, ["uid-of-db"]],
+  ["a reader", { readOnly: true }, {}, []],
+  ["a pod of another claim", { claimName: "other" }, {}, []],
+  ["a pod of another namespace", {}, { metadata: { ...pod.metadata, namespace: "wiki" } }, []],
+  [
+    "a pod that does not mount it",
+    {},
+    { spec: { containers: [], volumes: [{ name: "v", persistentVolumeClaim: { claimName: "files" } }] } },
+    [],
+  ],
+  ["a pod that has ended", {}, { status: { phase: "Succeeded" } }, []],
+])("a copy just after a kubelet restart freezes only the writers: %s", async (_, use, change, podUids) => {
+  const get = async () => userWith({ [localVolumeAnnotations.freezeTimeout]: "30s" }).claim;
+  const freezeMsMax = podUids.length > 0 ? 30_000 : 10_000;
+  expect(await writersAfterRestart(use, change, get)).toEqual({ podUids, freezeMsMax });
+});
+
+test("a copy just after a kubelet restart uses the default timeout if the claim cannot be read", async () => {
+  const writers = await writersAfterRestart({}, {}, () => Promise.reject(new Error("unavailable")));
+  expect(writers).toEqual({ podUids: ["uid-of-db"], freezeMsMax: 10_000 });
 });
 
 test.each(["soon", "0", "11m"])("the freeze timeout %p is rejected", async (text) => {

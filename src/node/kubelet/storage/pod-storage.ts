@@ -12,13 +12,13 @@ import {
   nodePredicateFromSelector,
   storageBytes,
 } from "#api/index.ts";
-import { type Client, clientForPod, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
+import { type Client, clientForPod, resourceReferences } from "#api/client/index.ts";
 import type { Node, PersistentVolume, PersistentVolumeClaim, Pod, Volume } from "#api/types/core.v1.ts";
 import { errorMessage, raceTimeout, type World } from "#lib/base/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
-import { claimNameOf, specOf } from "../pod/pod-spec.ts";
+import { claimNameOf, specOf, usedVolumesOf } from "../pod/pod-spec.ts";
 import type { FileSystemUsage } from "../stats/machine-usage.ts";
 import type { PvcUsageSample } from "../stats/sampler.ts";
 import type { ConfigMapSecretCache } from "../volumes/configmaps-and-secrets.ts";
@@ -147,7 +147,7 @@ export class PodStorage {
 
   /**
    * Returns the pods for which one of the claims (`namespace/name`) is not set up yet. After a kubelet restart, their
-   * containers are already running.
+   * containers are already running. A `claim` that cannot be read is undefined.
    */
   async pendingUsersOf(claims: readonly string[]): Promise<readonly VolumeConsumer[]> {
     const { client, pods, podsSynced } = this.#options;
@@ -155,8 +155,8 @@ export class PodStorage {
     const users = claims.flatMap((key) => {
       const [namespace, name] = key.split("/") as [string, string];
       return claimUsersOf([...pods()], { namespace, name }).flatMap((pod) => {
-        const volume = specOf(pod).volumes!.find((each) => claimNameOf(pod, each) === name)!;
-        return this.get(pod, volume.name) ? [] : [{ pod, volume, namespace, name }];
+        const volume = usedVolumesOf(pod).find((each) => claimNameOf(pod, each) === name);
+        return !volume || this.get(pod, volume.name) ? [] : [{ pod, volume, namespace, name }];
       });
     });
     return Promise.all(
@@ -164,7 +164,7 @@ export class PodStorage {
         pod,
         claim:
           this.#claimOf(pod, volume) ??
-          (await undefinedIfNotFound(client.get(resourceReferences.persistentVolumeClaims, { namespace, name }))),
+          (await client.get(resourceReferences.persistentVolumeClaims, { namespace, name }).catch(() => undefined)),
         readOnly: isReadOnly(pod, volume),
       })),
     );
