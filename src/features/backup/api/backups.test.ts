@@ -153,13 +153,17 @@ test.each<[string, Backup, string | undefined]>([
 });
 
 const ownBackup = backupWithUid(3, backedUp("wal"));
-const failed = { request: "1", time: "", error: "a pack is missing" };
+const verifiedWith = (result: { readonly error?: string }): Backup => ({
+  ...ownBackup,
+  status: { ...ownBackup.status!, verification: { request: "1", time: "2030-01-01T00:00:00Z", ...result } },
+});
 
 test.each<[string, Backup, string[]]>([
   ["no backup", backupWithUid(3, oldWal), ["b2"]],
-  ["only a damaged backup", { ...ownBackup, status: { ...ownBackup.status!, verification: failed } }, []],
-  ["an intact backup", ownBackup, ["b2", "b1"]],
-])("retention keeps a restored volume's source until it has an intact copy: %s", (_, newest, expected) => {
+  ["only a damaged backup", verifiedWith({ error: "a pack is missing" }), []],
+  ["only an unverified backup", ownBackup, ["b2"]],
+  ["a verified backup", verifiedWith({}), ["b2", "b1"]],
+])("retention keeps a restored volume's source until it has a verified copy: %s", (_, newest, expected) => {
   const expired = expiredBackups(
     [newest, backupWithUid(2, oldWal), backupWithUid(1, oldWal)],
     { last: 1, daily: 0, weekly: 0, monthly: 0 },

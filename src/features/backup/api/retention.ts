@@ -17,7 +17,7 @@ import type { Restore } from "./kinds/restore.ts";
 export interface RetentionExceptions {
   /** Existing volumes. Their newest copies, and the last data of emptied ones, are kept regardless of the policy. */
   readonly volumeNames: ReadonlySet<string>;
-  /** The UID of the Backup that each volume was restored from, by volume name. Kept until it has an intact copy. */
+  /** The UID of the Backup that each volume was restored from, by volume name. Kept until it has a verified copy. */
   readonly restoredFrom?: ReadonlyMap<string, string>;
   /** Backups that a restore is reading. */
   readonly inUse: ReadonlySet<string>;
@@ -49,10 +49,10 @@ export function expiredBackups(
   const lastComplete = complete.find(isIntact);
   const sinceComplete = lastComplete === undefined ? ended : ended.slice(0, ended.indexOf(lastComplete));
   const newestWith = (name: string) => ended.find(({ status }) => status!.volumes?.some((each) => each.name === name));
-  const intact = latestVolumeCopies(ended.filter(isIntact));
+  const verified = latestVolumeCopies(ended.filter(isVerified));
   const inheritedBy = (name: string) =>
-    intact.has(name) ? undefined : ended.find(({ metadata }) => metadata.uid === restoredFrom?.get(name));
-  const volumeCopies = [...latestVolumeCopies(ended).values(), ...intact.values()];
+    verified.has(name) ? undefined : ended.find(({ metadata }) => metadata.uid === restoredFrom?.get(name));
+  const volumeCopies = [...latestVolumeCopies(ended).values(), ...latestVolumeCopies(ended.filter(isIntact)).values()];
   const isInUse = ({ name, hostPath }: BackedUpVolume) =>
     volumeNames.has(name) || (hostPath !== undefined && volumeNames.has(hostPathId("*", hostPath.path)));
   const kept = new Set([
