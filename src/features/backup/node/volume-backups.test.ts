@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Pod } from "#api/types/core.v1.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { namespacedMeta } from "#test/support/live-objects.ts";
 import type { VolumeBackupJob } from "../api/backups.ts";
 import type { ResticBackupOptions } from "../restic/index.ts";
@@ -38,6 +39,7 @@ function start() {
     stage: async () => sources("copy"),
   };
   const backups = new VolumeBackups({
+    clock: createFakeWorld({ startMs: 0 }).clock,
     volumes,
     restic: { open: () => ({ saveDirectory }) },
     pods: (): Pod[] => [{ metadata: namespacedMeta({ uid: "uid" }), spec: { containers: [] } }],
