@@ -99,6 +99,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       node,
       boundPods: () => boundPods.list(),
       podsSynced: boundPods.synced,
+      workerPodOf: (uid): Pod | undefined => pods.workers.get(uid)?.pod,
       callPlugin,
       watchPlugin,
       reachPeer: options.reachPeer,

@@ -69,7 +69,7 @@ test.each(["is starting", "was deleted by force"])("an import refuses the volume
   const archives = new VolumeArchives({
     world: createFakeWorld(),
     client: { delete: async () => undefined },
-    local: {},
+    local: { throwIfAnyPodIsUntracked: async () => {} },
     pods: () => (state === "is starting" ? [transfer, podOf("db")] : [transfer]),
     storage: {
       get: () => ({ path: "/data" }),
@@ -78,6 +78,21 @@ test.each(["is starting", "was deleted by force"])("an import refuses the volume
     },
   } as unknown as VolumeArchivesOptions);
   await expect(archives.start(transfer, "replace")).rejects.toThrow("the pod db uses the volume");
+});
+
+test("an import waits for a force-deleted pod whose volumes are unknown", async () => {
+  const archives = new VolumeArchives({
+    world: createFakeWorld(),
+    client: { delete: async () => undefined },
+    local: { throwIfAnyPodIsUntracked: () => Promise.reject(new Error("untracked")) },
+    pods: () => [transfer],
+    storage: {
+      get: () => ({ path: "/data" }),
+      boundVolume: () => ({ metadata: {}, spec: { csi: { driver: localVolumeDriver, volumeHandle: "pv" }, claimRef } }),
+      usersOf: () => [],
+    },
+  } as unknown as VolumeArchivesOptions);
+  await expect(archives.start(transfer, "replace")).rejects.toThrow("untracked");
 });
 
 test.each([
@@ -96,7 +111,7 @@ test.each([
     world: createFakeWorld(),
     client: { delete: succeed },
     host: { list: async () => names, storage: { startArchiver, removeLeftovers: succeed } },
-    local: { lock: () => undefined, guardPool: () => undefined, pathOf: join },
+    local: { lock: () => undefined, guardPool: () => undefined, pathOf: join, throwIfAnyPodIsUntracked: succeed },
     inventory: { read: async () => directories, publish: succeed, refresh: succeed },
     pods: () => [transfer],
     storage: {

@@ -20,7 +20,10 @@ export type StorageOptions = Omit<PodStorageOptions, "plugins" | "monitor"> &
   Omit<CsiVolumesOptions, "drivers" | "monitor"> &
   CsiDriversOptions &
   VolumeInventoryOptions &
-  Omit<LocalVolumesOptions, "inventory" | "freezes" | "usersOf" | "pendingUsersOf" | "paths" | "pool"> &
+  Omit<
+    LocalVolumesOptions,
+    "inventory" | "freezes" | "usersOf" | "pendingUsersOf" | "findUntrackedPod" | "paths" | "pool"
+  > &
   Omit<VolumePathGuardOptions, "monitor"> &
   PodMountsOptions;
 
@@ -41,6 +44,7 @@ export function createStorage(options: StorageOptions) {
     isOffline: () => isOffline(options.client),
     usersOf: (path) => pods.usersOf(path),
     pendingUsersOf: (claims) => pods.pendingUsersOf(claims),
+    findUntrackedPod: () => pods.findUntrackedPod(),
   });
   // Local volumes are represented as CSI volumes, so their plugin must come first.
   const plugins = [local, csi, createNfsVolumes(options, monitor), createHostPathPlugin(options, paths)];

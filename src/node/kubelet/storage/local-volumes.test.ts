@@ -47,6 +47,7 @@ function start(users: readonly VolumeConsumer[] = [], options: Partial<LocalVolu
     inventory,
     usersOf: (path) => (path === "/kubelet/volumes/data" ? users : []),
     pendingUsersOf: async () => [],
+    findUntrackedPod: async () => undefined,
     reachPeer: undefined,
     paths: {
       resolve: async (path) => ({ path }),
@@ -232,7 +233,7 @@ test("a volume exists only if its directory has files", async () => {
 
 test("only a volume move's destination node may read the volume, and only for a minute", async () => {
   const { world, volumes } = start([userWith()]);
-  expect(volumes.allowReader("data", "n2")).toEqual({ isInUse: true });
+  expect(await volumes.allowReader("data", "n2")).toEqual({ isInUse: true });
   expect([volumes.mayRead("data", "n2"), volumes.mayRead("data", "n3"), volumes.mayRead("other", "n2")]).toEqual([
     true,
     false,
@@ -250,9 +251,9 @@ const { signal } = new AbortController();
 
 test("read access to a volume lasts a full minute, regardless of other volume moves", async () => {
   const { world, volumes } = start();
-  expect(volumes.allowReader("data", "n2")).toEqual({ isInUse: false });
+  expect(await volumes.allowReader("data", "n2")).toEqual({ isInUse: false });
   await world.advance(60_000);
-  volumes.allowReader("other", "n3");
+  await volumes.allowReader("other", "n3");
   expect(volumes.mayRead("data", "n2")).toBe(true);
 });
 

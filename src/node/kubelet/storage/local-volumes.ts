@@ -62,6 +62,7 @@ export interface LocalVolumesOptions {
   readonly usersOf: (path: string) => readonly VolumeConsumer[];
   /** Returns the pods that may be running with one of the claims, although this kubelet has not set it up yet. */
   readonly pendingUsersOf: PodStorage["pendingUsersOf"];
+  readonly findUntrackedPod: PodStorage["findUntrackedPod"];
   /** Connects to another node, to fetch volumes from it. */
   readonly reachPeer: ResolvePeer | undefined;
 }
@@ -231,12 +232,13 @@ export class LocalVolumes implements VolumePlugin {
   }
 
   /**
-   * Lets another node fetch the volume for the next minute. The result reports whether a local pod still uses the
-   * volume.
+   * Lets another node fetch the volume for the next minute. The result reports whether a local pod may still use
+   * the volume.
    */
-  allowReader(name: string, nodeName: string): { readonly isInUse: boolean } {
+  async allowReader(name: string, nodeName: string): Promise<{ readonly isInUse: boolean }> {
     const path = this.pathOf("localVolumes", name);
-    const isInUse = this.#options.usersOf(path).length > 0 || this.#locks.has(path);
+    const untracked = await this.#options.findUntrackedPod();
+    const isInUse = untracked !== undefined || this.#options.usersOf(path).length > 0 || this.#locks.has(path);
     const nowMs = this.#options.world.clock.monotonicMs();
     for (const [directory, { untilMs }] of this.#readers) if (untilMs < nowMs) this.#readers.delete(directory);
     this.#readers.set(name, { nodeName, untilMs: nowMs + readerMs });
@@ -271,6 +273,7 @@ export class LocalVolumes implements VolumePlugin {
   async remove(kind: LocalStorageKind, name: string): Promise<void> {
     const { host, usersOf, inventory } = this.#options;
     const path = this.pathOf(kind, name);
+    if (kind === "localVolumes") await this.throwIfAnyPodIsUntracked();
     const [user] = usersOf(path);
     if (user !== undefined)
       throw new Error(`the pod ${user.pod.metadata.namespace}/${user.pod.metadata.name} still uses ${name}`);
@@ -280,6 +283,13 @@ export class LocalVolumes implements VolumePlugin {
     await this.#openPoolFor(name);
     await host.storage.removeLocal(path);
     await inventory.publish();
+  }
+
+  /** Call this before deleting or replacing a volume's files, because `usersOf` does not show an untracked pod. */
+  async throwIfAnyPodIsUntracked(): Promise<void> {
+    const pod = await this.#options.findUntrackedPod();
+    if (pod === undefined) return;
+    throw new Error(`the restarted kubelet cannot tell yet whether the pod ${pod} uses the volume; try again later`);
   }
 
   /** Thaws pods only if there are leftovers, because a pod is frozen only while an incomplete copy exists. */

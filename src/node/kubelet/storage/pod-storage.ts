@@ -39,6 +39,8 @@ export interface PodStorageOptions {
   readonly pods: () => Iterable<Pod>;
   /** Resolves once `pods` is complete. */
   readonly podsSynced: Promise<void>;
+  /** Returns the pod that a worker runs, even if it has left `pods`. An orphan has no containers in its spec. */
+  readonly workerPodOf: (uid: string) => Pod | undefined;
 }
 
 export const isPluginVolume = ({ persistentVolumeClaim, ephemeral, csi, nfs }: Volume): boolean =>
@@ -168,6 +170,26 @@ export class PodStorage {
         readOnly: isReadOnly(pod, volume),
       })),
     );
+  }
+
+  /**
+   * Returns a running pod (`namespace/name`) that may use any volume, because neither the API nor `usersOf` shows its
+   * claims. A previous kubelet started it, and it was deleted by force or `pods` is not complete yet.
+   */
+  async findUntrackedPod(): Promise<string | undefined> {
+    const { runtime, pods, workerPodOf } = this.#options;
+    const containers = await runtime.listContainers();
+    const sandboxes = await runtime.listSandboxes();
+    const running = new Set(containers.filter(({ state }) => state === "running").map(({ sandboxId }) => sandboxId));
+    const listed = new Set([...pods()].map(({ metadata }) => metadata.uid));
+    const isTracked = (pod: Pod | undefined) =>
+      pod !== undefined &&
+      specOf(pod).containers.length > 0 &&
+      usedVolumesOf(pod).every((volume) => claimNameOf(pod, volume) === undefined || this.get(pod, volume.name));
+    const untracked = sandboxes.find(
+      ({ id, podUid }) => running.has(id) && !listed.has(podUid) && !isTracked(workerPodOf(podUid)),
+    );
+    return untracked && `${untracked.podNamespace}/${untracked.podName}`;
   }
 
   async tearDown(podUid: string): Promise<void> {

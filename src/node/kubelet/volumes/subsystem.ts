@@ -73,6 +73,7 @@ export interface VolumeSubsystemOptions {
   /** Returns the pods that are bound to this node. */
   readonly boundPods: () => Iterable<Pod>;
   readonly podsSynced: Promise<void>;
+  readonly workerPodOf: (uid: string) => Pod | undefined;
   readonly callPlugin: PluginCall;
   readonly watchPlugin: PluginWatch;
   readonly reachPeer: LocalVolumesOptions["reachPeer"];
@@ -85,6 +86,7 @@ export function createVolumeSubsystem(
     node,
     boundPods,
     podsSynced,
+    workerPodOf,
     callPlugin: call,
     watchPlugin: watch,
     reachPeer,
@@ -122,6 +124,7 @@ export function createVolumeSubsystem(
     node: () => node.object,
     pods: boundPods,
     podsSynced,
+    workerPodOf,
     runtime: base.runtime,
     onUsable: onChange,
     onInUseChanged: node.refresh,

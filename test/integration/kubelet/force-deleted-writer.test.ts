@@ -1,0 +1,76 @@
+/** A pod that was deleted by force is gone from the API, so only the kubelet can keep its volume from being taken away. */
+import { expect, test } from "bun:test";
+import { localVolumeDriver, localVolumeAnnotations, volumeNodeAffinityFor } from "#api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import type { LocalVolumes } from "#node/kubelet/storage/local-volumes.ts";
+import { nodeName, startKubelet } from "./harness.ts";
+
+const { persistentVolumes, persistentVolumeClaims, pods } = resourceReferences;
+const key = { namespace: "default", name: "db" };
+
+/** Runs the pod `db`, which ignores SIGTERM, with the local volume `data`. */
+async function startWriter() {
+  const started: LocalVolumes[] = [];
+  const t = await startKubelet({
+    simulation: { script: () => ({ stopDelayMs: Infinity }) },
+    extensions: [{ start: ({ localVolumes }) => void started.push(localVolumes) }],
+  });
+  const accessModes = ["ReadWriteOnce" as const];
+  const claim = await t.client.create(persistentVolumeClaims, {
+    metadata: key,
+    spec: { accessModes, volumeName: "data", resources: { requests: { storage: "1Gi" } } },
+  });
+  await t.client.create(persistentVolumes, {
+    metadata: { name: "data" },
+    spec: {
+      accessModes,
+      capacity: { storage: "1Gi" },
+      claimRef: { ...key, uid: claim.metadata.uid },
+      csi: { driver: localVolumeDriver, volumeHandle: "data" },
+      nodeAffinity: volumeNodeAffinityFor(nodeName),
+    },
+  });
+  await t.client.update(persistentVolumeClaims, { ...claim, status: { phase: "Bound" } }, { subresource: "status" });
+  await t.createPod("db", { volumes: [{ name: "v", persistentVolumeClaim: { claimName: "db" } }] });
+  await t.untilPhase("db", "Running");
+  const forceDelete = async (name: string) => {
+    await t.client.delete(pods, { ...key, name }, { gracePeriodSeconds: 0 });
+    await t.eventually(() => t.kubelet.pods().every(({ metadata }) => metadata.name !== name));
+  };
+  return Object.assign(t, { volumes: () => started.at(-1)!, forceDelete });
+}
+
+type Writer = Awaited<ReturnType<typeof startWriter>>;
+
+test.each<[string, (t: Writer) => Promise<unknown>]>([
+  ["without a kubelet restart", (t) => t.forceDelete("db")],
+  ["before a kubelet restart", (t) => t.forceDelete("db").then(t.restart)],
+  [
+    "after a kubelet restart during a move",
+    async (t) => {
+      const volume = await t.client.get(persistentVolumes, { name: "data" });
+      const metadata = { ...volume.metadata, annotations: { [localVolumeAnnotations.moving]: "move" } };
+      await t.client.update(persistentVolumes, { ...volume, metadata });
+      await t.restart();
+      await t.forceDelete("db");
+    },
+  ],
+])("a volume is neither moved nor deleted until a pod that was deleted by force %s has stopped", async (_, act) => {
+  await using t = await startWriter();
+  await act(t);
+  expect(await t.volumes().allowReader("data", "n2")).toEqual({ isInUse: true });
+  await expect(t.volumes().remove("localVolumes", "data")).rejects.toThrow("the pod default/db");
+  await t.eventually(async () => {
+    await t.world.advance(1000);
+    return !(await t.volumes().allowReader("data", "n2")).isInUse;
+  });
+  expect((await t.runtime.listContainers()).filter(({ state }) => state === "running")).toEqual([]);
+});
+
+test("a pod that was deleted by force does not hold up volumes that it is known not to use", async () => {
+  await using t = await startWriter();
+  await t.createPod("web", {});
+  await t.untilPhase("web", "Running");
+  for (const name of ["db", "web"]) await t.forceDelete(name);
+  expect(await t.volumes().allowReader("other", "n2")).toEqual({ isInUse: false });
+});
