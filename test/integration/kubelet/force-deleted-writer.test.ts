@@ -42,35 +42,51 @@ async function startWriter() {
 
 type Writer = Awaited<ReturnType<typeof startWriter>>;
 
+/** Restarts the kubelet while the volume is being moved, so that the volume is never set up again. */
+async function restartDuringMove(t: Writer): Promise<void> {
+  const volume = await t.client.get(persistentVolumes, { name: "data" });
+  const metadata = { ...volume.metadata, annotations: { [localVolumeAnnotations.moving]: "move" } };
+  await t.client.update(persistentVolumes, { ...volume, metadata });
+  await t.restart();
+}
+
 test.each<[string, (t: Writer) => Promise<unknown>]>([
-  ["without a kubelet restart", (t) => t.forceDelete("db")],
   ["before a kubelet restart", (t) => t.forceDelete("db").then(t.restart)],
-  [
-    "after a kubelet restart during a move",
-    async (t) => {
-      const volume = await t.client.get(persistentVolumes, { name: "data" });
-      const metadata = { ...volume.metadata, annotations: { [localVolumeAnnotations.moving]: "move" } };
-      await t.client.update(persistentVolumes, { ...volume, metadata });
-      await t.restart();
-      await t.forceDelete("db");
-    },
-  ],
+  ["after a kubelet restart", (t) => restartDuringMove(t).then(() => t.forceDelete("db"))],
 ])("a volume is neither moved nor deleted until a pod that was deleted by force %s has stopped", async (_, act) => {
   await using t = await startWriter();
   await act(t);
-  expect(await t.volumes().allowReader("data", "n2")).toEqual({ isInUse: true });
+  await expect(t.volumes().allowReader("data", "n2")).rejects.toThrow("the pod default/db");
   await expect(t.volumes().remove("localVolumes", "data")).rejects.toThrow("the pod default/db");
   await t.eventually(async () => {
     await t.world.advance(1000);
-    return !(await t.volumes().allowReader("data", "n2")).isInUse;
+    return (await t.runtime.listContainers()).every(({ state }) => state !== "running");
   });
-  expect((await t.runtime.listContainers()).filter(({ state }) => state === "running")).toEqual([]);
+  expect(await t.volumes().allowReader("data", "n2")).toEqual({ isInUse: false });
 });
 
-test("a pod that was deleted by force does not hold up volumes that it is known not to use", async () => {
+test("a restarted kubelet that has not heard of the deletion protects that pod's volume, and no other", async () => {
+  await using t = await startWriter();
+  await restartDuringMove(t);
+  await expect(t.volumes().allowReader("data", "n2")).rejects.toThrow("the pod default/db");
+  await expect(t.volumes().remove("localVolumes", "data")).rejects.toThrow("the pod default/db");
+  expect(await t.volumes().allowReader("other", "n2")).toEqual({ isInUse: false });
+});
+
+test("a container in an unknown state may still write to the volume", async () => {
+  await using t = await startWriter();
+  await t.forceDelete("db");
+  const containers = await t.runtime.listContainers();
+  t.runtime.listContainers = async () => containers.map((each) => ({ ...each, state: "unknown" }));
+  await t.restart();
+  await expect(t.volumes().remove("localVolumes", "data")).rejects.toThrow("the pod default/db");
+});
+
+test("without a restart, a force-deleted pod holds up only its own volume", async () => {
   await using t = await startWriter();
   await t.createPod("web", {});
   await t.untilPhase("web", "Running");
   for (const name of ["db", "web"]) await t.forceDelete(name);
+  expect(await t.volumes().allowReader("data", "n2")).toEqual({ isInUse: true });
   expect(await t.volumes().allowReader("other", "n2")).toEqual({ isInUse: false });
 });

@@ -69,7 +69,7 @@ test.each(["is starting", "was deleted by force"])("an import refuses the volume
   const archives = new VolumeArchives({
     world: createFakeWorld(),
     client: { delete: async () => undefined },
-    local: { throwIfAnyPodIsUntracked: async () => {} },
+    local: { throwIfUsersAreUnknown: async () => {} },
     pods: () => (state === "is starting" ? [transfer, podOf("db")] : [transfer]),
     storage: {
       get: () => ({ path: "/data" }),
@@ -84,7 +84,7 @@ test("an import waits for a force-deleted pod whose volumes are unknown", async 
   const archives = new VolumeArchives({
     world: createFakeWorld(),
     client: { delete: async () => undefined },
-    local: { throwIfAnyPodIsUntracked: () => Promise.reject(new Error("untracked")) },
+    local: { throwIfUsersAreUnknown: () => Promise.reject(new Error("untracked")) },
     pods: () => [transfer],
     storage: {
       get: () => ({ path: "/data" }),
@@ -111,7 +111,7 @@ test.each([
     world: createFakeWorld(),
     client: { delete: succeed },
     host: { list: async () => names, storage: { startArchiver, removeLeftovers: succeed } },
-    local: { lock: () => undefined, guardPool: () => undefined, pathOf: join, throwIfAnyPodIsUntracked: succeed },
+    local: { lock: () => undefined, guardPool: () => undefined, pathOf: join, throwIfUsersAreUnknown: succeed },
     inventory: { read: async () => directories, publish: succeed, refresh: succeed },
     pods: () => [transfer],
     storage: {

@@ -44,7 +44,7 @@ export function createStorage(options: StorageOptions) {
     isOffline: () => isOffline(options.client),
     usersOf: (path) => pods.usersOf(path),
     pendingUsersOf: (claims) => pods.pendingUsersOf(claims),
-    findUntrackedPod: () => pods.findUntrackedPod(),
+    findUntrackedPod: (claims) => pods.findUntrackedPod(claims),
   });
   // Local volumes are represented as CSI volumes, so their plugin must come first.
   const plugins = [local, csi, createNfsVolumes(options, monitor), createHostPathPlugin(options, paths)];

@@ -232,13 +232,13 @@ export class LocalVolumes implements VolumePlugin {
   }
 
   /**
-   * Lets another node fetch the volume for the next minute. The result reports whether a local pod may still use
-   * the volume.
+   * Lets another node fetch the volume for the next minute. The result reports whether a local pod still uses the
+   * volume. Rejects if that is not known, so that a move fails before it stops any pod.
    */
   async allowReader(name: string, nodeName: string): Promise<{ readonly isInUse: boolean }> {
     const path = this.pathOf("localVolumes", name);
-    const untracked = await this.#options.findUntrackedPod();
-    const isInUse = untracked !== undefined || this.#options.usersOf(path).length > 0 || this.#locks.has(path);
+    await this.throwIfUsersAreUnknown(path);
+    const isInUse = this.#options.usersOf(path).length > 0 || this.#locks.has(path);
     const nowMs = this.#options.world.clock.monotonicMs();
     for (const [directory, { untilMs }] of this.#readers) if (untilMs < nowMs) this.#readers.delete(directory);
     this.#readers.set(name, { nodeName, untilMs: nowMs + readerMs });
@@ -273,7 +273,7 @@ export class LocalVolumes implements VolumePlugin {
   async remove(kind: LocalStorageKind, name: string): Promise<void> {
     const { host, usersOf, inventory } = this.#options;
     const path = this.pathOf(kind, name);
-    if (kind === "localVolumes") await this.throwIfAnyPodIsUntracked();
+    if (kind === "localVolumes") await this.throwIfUsersAreUnknown(path);
     const [user] = usersOf(path);
     if (user !== undefined)
       throw new Error(`the pod ${user.pod.metadata.namespace}/${user.pod.metadata.name} still uses ${name}`);
@@ -285,9 +285,9 @@ export class LocalVolumes implements VolumePlugin {
     await inventory.publish();
   }
 
-  /** Call this before deleting or replacing a volume's files, because `usersOf` does not show an untracked pod. */
-  async throwIfAnyPodIsUntracked(): Promise<void> {
-    const pod = await this.#options.findUntrackedPod();
+  /** Call this before deleting or replacing a volume's files, because `usersOf` is incomplete after a restart. */
+  async throwIfUsersAreUnknown(path: string): Promise<void> {
+    const pod = await this.#options.findUntrackedPod(await this.#claimsOf([path]));
     if (pod === undefined) return;
     throw new Error(`the restarted kubelet cannot tell yet whether the pod ${pod} uses the volume; try again later`);
   }
@@ -317,7 +317,10 @@ export class LocalVolumes implements VolumePlugin {
     { writers = [], isSnapshotOnly }: { readonly writers?: readonly Pod[]; readonly isSnapshotOnly?: true } = {},
   ): Promise<void> {
     const { host, events, freezes, usersOf, pendingUsersOf } = this.#options;
-    const pending = await untilAborted(pendingUsersOf(await this.#claimsOf(directories)), signal);
+    const pending = await untilAborted(
+      pendingUsersOf(await this.#claimsOf(directories.map(({ from }) => from))),
+      signal,
+    );
     await this.#recovered;
     const resolved = await this.resolveSources(directories, { allowsImport: isSnapshotOnly });
     const mounting = [...resolved.flatMap(({ from }) => usersOf(from)), ...pending];
@@ -352,11 +355,11 @@ export class LocalVolumes implements VolumePlugin {
     }
   }
 
-  /** Returns the claims that the sources were last mounted for, as `namespace/name`. */
-  async #claimsOf(directories: readonly LocalCopyPaths[]): Promise<readonly string[]> {
+  /** Returns the claims that the directories were last mounted for, as `namespace/name`. */
+  async #claimsOf(paths: readonly string[]): Promise<readonly string[]> {
     const { host, directory } = this.#options;
-    const volumes = directories.filter(({ from }) => localParentsOf(directory, "localVolumes").includes(dirname(from)));
-    const labels = volumes.map(({ from }) => host.readFile(siblingPath(from, "label"), volumeMetadataBytesMax));
+    const volumes = paths.filter((path) => localParentsOf(directory, "localVolumes").includes(dirname(path)));
+    const labels = volumes.map((path) => host.readFile(siblingPath(path, "label"), volumeMetadataBytesMax));
     return (await Promise.all(labels)).flatMap((label) => parseVolumeMetadata(label).claim ?? []);
   }
 

@@ -18,6 +18,7 @@ import { errorMessage, raceTimeout, type World } from "#lib/base/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
+import { isContainerLive } from "../pod/plan.ts";
 import { claimNameOf, specOf, usedVolumesOf } from "../pod/pod-spec.ts";
 import type { FileSystemUsage } from "../stats/machine-usage.ts";
 import type { PvcUsageSample } from "../stats/sampler.ts";
@@ -173,22 +174,24 @@ export class PodStorage {
   }
 
   /**
-   * Returns a running pod (`namespace/name`) that may use any volume, because neither the API nor `usersOf` shows its
-   * claims. A previous kubelet started it, and it was deleted by force or `pods` is not complete yet.
+   * Returns a running pod (`namespace/name`) that may use one of the claims, although `usersOf` does not show it,
+   * because a previous kubelet started it. If that pod has left `pods`, it is returned whichever claims are given.
    */
-  async findUntrackedPod(): Promise<string | undefined> {
+  async findUntrackedPod(claims: readonly string[]): Promise<string | undefined> {
     const { runtime, pods, workerPodOf } = this.#options;
-    const containers = await runtime.listContainers();
+    const live = new Set((await runtime.listContainers()).filter(isContainerLive).map(({ sandboxId }) => sandboxId));
     const sandboxes = await runtime.listSandboxes();
-    const running = new Set(containers.filter(({ state }) => state === "running").map(({ sandboxId }) => sandboxId));
-    const listed = new Set([...pods()].map(({ metadata }) => metadata.uid));
-    const isTracked = (pod: Pod | undefined) =>
-      pod !== undefined &&
-      specOf(pod).containers.length > 0 &&
-      usedVolumesOf(pod).every((volume) => claimNameOf(pod, volume) === undefined || this.get(pod, volume.name));
-    const untracked = sandboxes.find(
-      ({ id, podUid }) => running.has(id) && !listed.has(podUid) && !isTracked(workerPodOf(podUid)),
-    );
+    const listed = new Map([...pods()].map((pod) => [pod.metadata.uid, pod]));
+    const isUntracked = (uid: string): boolean => {
+      const pod = listed.get(uid) ?? workerPodOf(uid);
+      if (pod === undefined || specOf(pod).containers.length === 0) return true;
+      return usedVolumesOf(pod).some((volume) => {
+        const name = claimNameOf(pod, volume);
+        if (name === undefined || this.get(pod, volume.name)) return false;
+        return !listed.has(uid) || claims.includes(`${pod.metadata.namespace}/${name}`);
+      });
+    };
+    const untracked = sandboxes.find(({ id, podUid }) => live.has(id) && isUntracked(podUid));
     return untracked && `${untracked.podNamespace}/${untracked.podName}`;
   }
 

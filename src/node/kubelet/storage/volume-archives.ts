@@ -63,7 +63,7 @@ export class VolumeArchives {
     this.#transfers.push(namespace);
     cleanup.defer(() => void this.#transfers.splice(this.#transfers.indexOf(namespace), 1));
     const request = { direction: action === "export" ? action : "import", path, capacityBytes } as const;
-    if (action !== "export") await local.throwIfAnyPodIsUntracked();
+    if (action !== "export") await local.throwIfUsersAreUnknown(path);
     // A pod that is starting is only in the first list, and a pod that was deleted by force only in the second.
     const [user] = claimUsersOf([...pods(), ...storage.usersOf(path).map((each) => each.pod)], claimRef);
     if (user && action !== "export") throw new Error(`the pod ${user.metadata.name} uses the volume; stop it first`);
