@@ -2,7 +2,7 @@
  * Replicated volumes in the deterministic simulation of a whole cluster. Everything but btrfs is the code of the binary:
  * Raft, heartbeats, fences, the replication controller and both kubelets. `KUBUN_SEED` selects the first seed.
  */
-import { expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { parseTime } from "#api/index.ts";
 import { simulationComposition } from "#cmd/library/composition.ts";
 import { rewindsOf } from "#features/backup/api/rewinds.ts";
@@ -149,6 +149,23 @@ async function simulate(seed: number): Promise<number> {
   }
   return database.losses.length;
 }
+
+/**
+ * Bun never collects a signal from `AbortSignal.any` while it has a listener, and a simulated crash leaves listeners
+ * behind. Each would retain its whole cluster, which adds up to over 14 GB in a long run.
+ */
+function anyOfCollectable(sources: Iterable<AbortSignal>): AbortSignal {
+  const any = new AbortController();
+  for (const source of sources) {
+    if (source.aborted) any.abort(source.reason);
+    else source.addEventListener("abort", () => any.abort(source.reason), { signal: any.signal });
+  }
+  return any.signal;
+}
+
+const native = Object.getOwnPropertyDescriptor(AbortSignal, "any")!;
+beforeAll(() => Object.defineProperty(AbortSignal, "any", { ...native, value: anyOfCollectable }));
+afterAll(() => Object.defineProperty(AbortSignal, "any", native));
 
 let failovers = 0;
 
