@@ -138,6 +138,11 @@ export class Subprocesses {
     return (await Promise.all([runner.status(), ...answers])).flat();
   }
 
+  /** Waits for the subprocesses that were asked to stop. Until then, `open` would return them. Never rejects. */
+  async untilStopped(): Promise<void> {
+    for (const subprocess of this.#latest.values()) await subprocess.stopped;
+  }
+
   /** Rejects if the kubelet has not started. */
   async stopPods(): Promise<ShutdownProgress> {
     this.isShuttingDown = true;

@@ -35,6 +35,7 @@ async function startWithoutQuorum(...standIns: readonly ComponentStub[]) {
     onFatal,
     descriptorOf: withComponentStubs([
       stubComponent(offlineMode, () => startedComponent({ canStart: async () => undefined, use() {} })),
+      stubComponent(subprocesses, () => startedComponent({ untilStopped: async () => {} })),
       stubComponent(certificates, () => startedComponent({ follow: () => () => undefined })),
       stubComponent(kubeletProcess, () => {
         events.push("kubelet starts");
@@ -68,6 +69,7 @@ async function startWithoutQuorum(...standIns: readonly ComponentStub[]) {
   await runner.start([offlineMode, subprocesses, earlyPodNetwork, certificates, storeAttempt, withoutQuorum]);
   await world.settle();
   return {
+    world,
     events,
     problems: async () => (await runner.status()).flatMap(({ problems = [] }) => problems),
     reachQuorum: () => runner.start([withQuorum]),
@@ -92,4 +94,22 @@ test("a failed offline start is reported as a problem until quorum is restored",
   expect(server.events).not.toContain("pods run");
   await server.reachQuorum();
   expect(await server.problems()).toEqual([]);
+});
+
+test("if quorum returns while the offline kubelet starts, the handover waits until its process has exited", async () => {
+  const started = Promise.withResolvers<never>();
+  const exited = Promise.withResolvers<void>();
+  const { world, events, reachQuorum } = await startWithoutQuorum(
+    stubComponent(kubeletProcess, () => started.promise),
+    stubComponent(subprocesses, () => startedComponent({ untilStopped: () => exited.promise })),
+  );
+  const handover = reachQuorum().then(() => events.push("handed over"));
+  await world.advance(8_000);
+  expect(events).toEqual([]);
+
+  started.reject(new Error("the process exited"));
+  await world.settle();
+  exited.resolve();
+  await handover;
+  expect(world.logs.filter(({ level }) => level === "error")).toEqual([]);
 });

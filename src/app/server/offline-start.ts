@@ -6,6 +6,7 @@
 import { errorMessage } from "#lib/base/index.ts";
 import { nodeAccess, onStartedOffline, podNetwork } from "../common/node.ts";
 import { offlineMode } from "../common/offline-mode.host.ts";
+import { subprocesses } from "../common/subprocesses.host.ts";
 import {
   defineComponent,
   completedOneShot,
@@ -32,11 +33,24 @@ export const withoutQuorum = defineComponent({
     attempt: storeAttempt,
     certificates,
     network: earlyPodNetwork,
+    subprocesses,
     onStartedOffline,
   },
-  start({ world, paths, runner, composition, offlineMode, attempt, certificates, network, onStartedOffline }) {
+  start({
+    world,
+    paths,
+    runner,
+    composition,
+    offlineMode,
+    attempt,
+    certificates,
+    network,
+    subprocesses,
+    onStartedOffline,
+  }) {
     const nested = runner.nested("agent");
     let hasBegun = false;
+    let isEnding = false;
     let isOver = false;
     const startOffline = async (): Promise<void> => {
       await offlineMode.canStart("kubelet");
@@ -56,7 +70,7 @@ export const withoutQuorum = defineComponent({
     };
     let problem: ComponentHealthResult;
     startOffline().catch((error: unknown) => {
-      if (isOver) return;
+      if (isEnding) return;
       world.log.error("failed to start in offline mode", { error });
       problem = {
         code: "OfflineModeUnavailable",
@@ -73,7 +87,12 @@ export const withoutQuorum = defineComponent({
     const probe = async () => ((isOver || !hasBegun) && store && hasLeader(store) ? ("connected" as const) : undefined);
     offlineMode.use(probe);
     const end = async (): Promise<void> => {
-      if (hasBegun) await nested.stop();
+      isEnding = true;
+      if (hasBegun) {
+        await nested.stop();
+        // The runner abandons a component that is still starting, and its successor must not get the same process.
+        await subprocesses.untilStopped();
+      }
       isOver = true;
       offlineMode.use(probe);
     };

@@ -127,6 +127,11 @@ export class Subprocess<Methods> {
     return this.#isReleased || this.#process.exitCode !== null || this.#process.signalCode !== null;
   }
 
+  /** The result of `stop`, if it was called. */
+  get stopped(): Promise<void> | undefined {
+    return this.#stopped;
+  }
+
   /** Rejects if the method throws, or if the process exits before responding. */
   readonly call = ((method: string, ...parameters: unknown[]) => this.#call(method, ...parameters)) as Call<Methods> &
     Call<CommonSubprocessMethods>;
