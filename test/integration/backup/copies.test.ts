@@ -123,6 +123,14 @@ describe("after every other node has left, backups to nodes are one problem", ()
     await cluster.untilHealthy();
   });
 
+  test("even if a verification finds that their copies are gone", async () => {
+    const [backup] = await cluster.listBackups();
+    expect((await cluster.verify(backup!.metadata.name)).error).toContain("its node has left the cluster");
+    expect(await codes()).toEqual(["BackupPeerMissing"]);
+    await cluster.addNode("m2");
+    await cluster.untilHealthy();
+  });
+
   test("until another target has a backup, and the schedule has moved", async () => {
     const spec = { schedule: "@every 24h", target: testBackupTarget("nodes") };
     await cluster.client.create(backupSchedules, { metadata: { name: "daily" }, spec });

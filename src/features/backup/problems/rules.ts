@@ -73,9 +73,10 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
     const isVerifying =
       survey.inconclusive !== undefined ||
       backups.some((each) => each.spec.target.location === location && isVerificationPending(each));
-    const isReported = state.damagedRepositories?.some(
-      ({ spec }) => spec.error === damaged?.status?.verification?.error,
-    );
+    const verification = damaged?.status?.verification;
+    const isReported =
+      state.damagedRepositories?.some(({ spec }) => spec.error === verification?.error) ||
+      (lacksPeer && verification?.error && verification.failedRepositories?.every((each) => hasHostLeft(each, state)));
     if (damaged && !isReported && !damaged.status!.verification!.keyMismatchError) {
       const { time: since, error: detail } = damaged.status!.verification!;
       yield {
@@ -165,6 +166,9 @@ function* inconclusiveVerificationProblems({ location, inconclusive }: BackupTar
     command: `agent backup verify ${object.name}`,
   };
 }
+
+const hasHostLeft = ({ location }: { readonly location: string }, { nodes = [] }: BackupState): boolean =>
+  nodes.every(({ metadata }) => metadata.name !== repositoryHostOf(location)?.nodeName);
 
 /** Returns true if a schedule writes to the target, or no other target has a complete backup that is as recent. */
 function isReliedOn(target: BackupTargetSummary, all: readonly BackupTargetSummary[]): boolean {
