@@ -3,6 +3,7 @@
  * `ready` when it serves the etcd API. Then replies to each input line (`status`, `lag`, `load PLAN` or `block MS`)
  * with a line of JSON. Exits when its input closes.
  */
+import { errorMessage } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { serveEtcd } from "#store/etcd/index.ts";
 import { createFileDisk, createPeerTransport, openMember, startConsensusThread } from "#store/member/index.ts";
@@ -45,7 +46,7 @@ async function serve(setup: MemberSetup): Promise<void> {
   console.log("ready");
   for await (const line of console) {
     if (line === "status") console.log(JSON.stringify(member.status()));
-    else if (line === "followers") console.log(JSON.stringify(await member.followers()));
+    else if (line === "followers") console.log(JSON.stringify(await member.followers().catch(errorMessage)));
     else if (line === "lag") console.log(JSON.stringify(await member.consensusLag()));
     else if (line.startsWith("load ")) console.log(JSON.stringify(await load(member, line.slice(5))));
     else if (line.startsWith("block ")) console.log(JSON.stringify(block(Number(line.slice(6)))));

@@ -76,8 +76,10 @@ test("all members detect which member is unresponsive", async () => {
   const [victim, other] = cluster.members.filter((member) => member !== leader);
   await victim!.kill();
   const isVictimActive = async (): Promise<boolean | undefined> => {
-    const { followers } = (await other!.ask("followers")) as ReplicationStatus;
-    return followers.find(({ member }) => member === victim!.id)?.isActive;
+    const answer = (await other!.ask("followers")) as ReplicationStatus | string;
+    // A follower rejects the request until it knows the leader.
+    if (typeof answer === "string") throw new Error(answer);
+    return answer.followers.find(({ member }) => member === victim!.id)?.isActive;
   };
   await eventually("the silence is known", async () => (await isVictimActive()) === false);
 });
