@@ -7,6 +7,10 @@ import { nodeName, startKubelet } from "./harness.ts";
 
 const { persistentVolumes, persistentVolumeClaims, pods } = resourceReferences;
 const key = { namespace: "default", name: "db" };
+/** Names no pod, because the caller may be another tenant. */
+const refusal = new Error(
+  'a pod from before the kubelet\'s restart may still use the volume; try again later, or run "agent status"',
+);
 
 /** Runs the pod `db`, which ignores SIGTERM, with the local volume `data`. */
 async function startWriter() {
@@ -56,8 +60,8 @@ test.each<[string, (t: Writer) => Promise<unknown>]>([
 ])("a volume is neither moved nor deleted until a pod that was deleted by force %s has stopped", async (_, act) => {
   await using t = await startWriter();
   await act(t);
-  await expect(t.volumes().allowReader("data", "n2")).rejects.toThrow("the pod default/db");
-  await expect(t.volumes().remove("localVolumes", "data")).rejects.toThrow("the pod default/db");
+  await expect(t.volumes().allowReader("data", "n2")).rejects.toThrow(refusal);
+  await expect(t.volumes().remove("localVolumes", "data")).rejects.toThrow(refusal);
   await t.eventually(async () => {
     await t.world.advance(1000);
     return (await t.runtime.listContainers()).every(({ state }) => state !== "running");
@@ -68,8 +72,8 @@ test.each<[string, (t: Writer) => Promise<unknown>]>([
 test("a restarted kubelet that has not heard of the deletion protects that pod's volume, and no other", async () => {
   await using t = await startWriter();
   await restartDuringMove(t);
-  await expect(t.volumes().allowReader("data", "n2")).rejects.toThrow("the pod default/db");
-  await expect(t.volumes().remove("localVolumes", "data")).rejects.toThrow("the pod default/db");
+  await expect(t.volumes().allowReader("data", "n2")).rejects.toThrow(refusal);
+  await expect(t.volumes().remove("localVolumes", "data")).rejects.toThrow(refusal);
   expect(await t.volumes().allowReader("other", "n2")).toEqual({ isInUse: false });
 });
 
@@ -79,7 +83,7 @@ test("a container in an unknown state may still write to the volume", async () =
   const containers = await t.runtime.listContainers();
   t.runtime.listContainers = async () => containers.map((each) => ({ ...each, state: "unknown" }));
   await t.restart();
-  await expect(t.volumes().remove("localVolumes", "data")).rejects.toThrow("the pod default/db");
+  await expect(t.volumes().remove("localVolumes", "data")).rejects.toThrow(refusal);
 });
 
 test("without a restart, a force-deleted pod holds up only its own volume", async () => {

@@ -80,7 +80,7 @@ test.each(["is starting", "was deleted by force"])("an import refuses the volume
   await expect(archives.start(transfer, "replace")).rejects.toThrow("the pod db uses the volume");
 });
 
-test("an import waits for a force-deleted pod whose volumes are unknown", async () => {
+test("an import refuses a volume whose users are unknown", async () => {
   const archives = new VolumeArchives({
     world: createFakeWorld(),
     client: { delete: async () => undefined },

@@ -22,7 +22,7 @@ export type StorageOptions = Omit<PodStorageOptions, "plugins" | "monitor"> &
   VolumeInventoryOptions &
   Omit<
     LocalVolumesOptions,
-    "inventory" | "freezes" | "usersOf" | "pendingUsersOf" | "findUntrackedPod" | "paths" | "pool"
+    "inventory" | "freezes" | "usersOf" | "pendingUsersOf" | "hasUntrackedUser" | "paths" | "pool"
   > &
   Omit<VolumePathGuardOptions, "monitor"> &
   PodMountsOptions;
@@ -44,7 +44,7 @@ export function createStorage(options: StorageOptions) {
     isOffline: () => isOffline(options.client),
     usersOf: (path) => pods.usersOf(path),
     pendingUsersOf: (claims) => pods.pendingUsersOf(claims),
-    findUntrackedPod: (claims) => pods.findUntrackedPod(claims),
+    hasUntrackedUser: (claims) => pods.hasUntrackedUser(claims),
   });
   // Local volumes are represented as CSI volumes, so their plugin must come first.
   const plugins = [local, csi, createNfsVolumes(options, monitor), createHostPathPlugin(options, paths)];

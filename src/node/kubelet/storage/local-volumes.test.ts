@@ -47,7 +47,7 @@ function start(users: readonly VolumeConsumer[] = [], options: Partial<LocalVolu
     inventory,
     usersOf: (path) => (path === "/kubelet/volumes/data" ? users : []),
     pendingUsersOf: async () => [],
-    findUntrackedPod: async () => undefined,
+    hasUntrackedUser: async () => false,
     reachPeer: undefined,
     paths: {
       resolve: async (path) => ({ path }),

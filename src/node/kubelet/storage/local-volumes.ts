@@ -62,7 +62,7 @@ export interface LocalVolumesOptions {
   readonly usersOf: (path: string) => readonly VolumeConsumer[];
   /** Returns the pods that may be running with one of the claims, although this kubelet has not set it up yet. */
   readonly pendingUsersOf: PodStorage["pendingUsersOf"];
-  readonly findUntrackedPod: PodStorage["findUntrackedPod"];
+  readonly hasUntrackedUser: PodStorage["hasUntrackedUser"];
   /** Connects to another node, to fetch volumes from it. */
   readonly reachPeer: ResolvePeer | undefined;
 }
@@ -287,9 +287,11 @@ export class LocalVolumes implements VolumePlugin {
 
   /** Call this before deleting or replacing a volume's files, because `usersOf` is incomplete after a restart. */
   async throwIfUsersAreUnknown(path: string): Promise<void> {
-    const pod = await this.#options.findUntrackedPod(await this.#claimsOf([path]));
-    if (pod === undefined) return;
-    throw new Error(`the restarted kubelet cannot tell yet whether the pod ${pod} uses the volume; try again later`);
+    if (!(await this.#options.hasUntrackedUser(await this.#claimsOf([path])))) return;
+    // The pod is not named, because it may belong to another tenant.
+    throw new Error(
+      'a pod from before the kubelet\'s restart may still use the volume; try again later, or run "agent status"',
+    );
   }
 
   /** Thaws pods only if there are leftovers, because a pod is frozen only while an incomplete copy exists. */

@@ -174,10 +174,10 @@ export class PodStorage {
   }
 
   /**
-   * Returns a running pod (`namespace/name`) that may use one of the claims, although `usersOf` does not show it,
-   * because a previous kubelet started it. If that pod has left `pods`, it is returned whichever claims are given.
+   * Reports whether a running pod may use one of the claims, although `usersOf` does not show it, because a previous
+   * kubelet started it. If that pod has left `pods`, it counts for every claim.
    */
-  async findUntrackedPod(claims: readonly string[]): Promise<string | undefined> {
+  async hasUntrackedUser(claims: readonly string[]): Promise<boolean> {
     const { runtime, pods, workerPodOf } = this.#options;
     const live = new Set((await runtime.listContainers()).filter(isContainerLive).map(({ sandboxId }) => sandboxId));
     const sandboxes = await runtime.listSandboxes();
@@ -191,8 +191,7 @@ export class PodStorage {
         return !listed.has(uid) || claims.includes(`${pod.metadata.namespace}/${name}`);
       });
     };
-    const untracked = sandboxes.find(({ id, podUid }) => live.has(id) && isUntracked(podUid));
-    return untracked && `${untracked.podNamespace}/${untracked.podName}`;
+    return sandboxes.some(({ id, podUid }) => live.has(id) && isUntracked(podUid));
   }
 
   async tearDown(podUid: string): Promise<void> {
