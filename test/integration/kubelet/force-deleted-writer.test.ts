@@ -94,3 +94,28 @@ test("without a restart, a force-deleted pod holds up only its own volume", asyn
   expect(await t.volumes().allowReader("data", "n2")).toEqual({ isInUse: true });
   expect(await t.volumes().allowReader("other", "n2")).toEqual({ isInUse: false });
 });
+
+test.each<[string, (t: Writer) => Promise<unknown>]>([
+  ["before", (t) => t.forceDelete("db").then(t.restart)],
+  ["after", (t) => t.restart().then(() => t.forceDelete("db"))],
+])("a pod that was deleted by force %s a restart is a problem for as long as it cannot be killed", async (_, act) => {
+  await using t = await startWriter();
+  const kill = t.runtime.stopContainer.bind(t.runtime);
+  t.runtime.stopContainer = () => new Promise(() => undefined);
+  await t.restart();
+  await act(t);
+  await t.world.advance(10_000);
+  expect(t.kubelet.problems()).toEqual([]);
+  await t.world.advance(60_000);
+  const detail = expect.stringContaining("pod default/db");
+  expect(t.kubelet.problems()).toMatchObject([{ code: "NodeAgentDegraded", detail }]);
+
+  // A reboot ends the containers and restarts the kubelet.
+  const killed = (await t.runtime.listContainers()).map(({ id }) => kill(id, 0));
+  await t.world.advance(1000);
+  await Promise.all(killed);
+  await t.restart();
+  await t.world.advance(70_000);
+  expect(t.kubelet.problems()).toEqual([]);
+  expect(await t.volumes().allowReader("data", "n2")).toEqual({ isInUse: false });
+});

@@ -14,7 +14,7 @@
  * @see k8s.io/kubernetes/pkg/kubelet
  */
 import { type Client, clientForPod, resourceReferences } from "#api/client/index.ts";
-import { findCondition, parseTime } from "#api/index.ts";
+import { findCondition, keyOf, parseTime } from "#api/index.ts";
 import { isWaitingForMultus } from "#api/kubun/index.ts";
 import { type ComponentProblem, FailureTracker } from "#api/problems/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
@@ -41,6 +41,7 @@ import type { VolumeSubsystem } from "../volumes/subsystem.ts";
 import { ContainerStopper } from "./container-stopper.ts";
 import type { PodFencing } from "./fences.ts";
 import {
+  isContainerLive,
   isPostStartPending,
   planPod,
   type PodAction,
@@ -164,6 +165,7 @@ export class PodWorker {
   #isStatusFinal = false;
   /** Monotonic time by which an evicted or force-deleted pod should be down. */
   #killedByMs: number | undefined;
+  #hasLiveContainers = false;
   #reclaimed: Promise<void> | undefined;
   #reclaimFailure: FailureTracker | undefined;
   #cleaning: Promise<void> | undefined;
@@ -302,7 +304,17 @@ export class PodWorker {
   }
 
   get problem(): ComponentProblem | undefined {
-    return this.#reclaimFailure?.problem;
+    if (!this.#isUnkillableOrphan) return this.#reclaimFailure?.problem;
+    return {
+      code: "NodeAgentDegraded",
+      detail: `The deleted pod ${keyOf(this.#pod)} cannot be killed. It may block moves, imports and deletions of volumes on this node`,
+      remedy: 'Read the kernel log ("dmesg") for a disk or mount that hangs, and reboot the node.',
+    };
+  }
+
+  /** Only the kubelet can report such a pod, because its API object is gone. */
+  get #isUnkillableOrphan(): boolean {
+    return !this.#hasObject && this.#hasLiveContainers && this.#base.world.clock.monotonicMs() > this.#killedByMs!;
   }
 
   get #isTerminal(): boolean {
@@ -401,6 +413,7 @@ export class PodWorker {
     if (this.#state === "stopped") return;
     // `found` may lack the result of an action that has finished meanwhile, and the plan would then repeat that action.
     if (wasBusy.some((key) => !this.#busy.has(key))) return this.wake();
+    this.#hasLiveContainers = found.containers.some(isContainerLive);
     this.#decideTermination();
     this.#watchProbes(found);
     const view = this.#viewOf(found);

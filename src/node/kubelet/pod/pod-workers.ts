@@ -51,7 +51,7 @@ export class PodWorkers {
     return this.all.map(({ pod }) => pod);
   }
 
-  /** Reports pods that cannot work because the node lacks a host path that they expect. */
+  /** Reports pods that expect a host path that the node lacks, and pods that cannot be cleaned up. */
   get problems(): readonly ComponentProblem[] {
     const impaired = this.counted.flatMap(({ pod }): ComponentProblem[] =>
       findHostPathMismatches(pod, this.#layout)
