@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { localVolumeDriver, localVolumeAnnotations, volumeNodeAffinityFor } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
+import { siblingPath } from "#node/kubelet/storage/local-directories.ts";
 import type { LocalVolumes } from "#node/kubelet/storage/local-volumes.ts";
 import { nodeName, startKubelet } from "./harness.ts";
 
@@ -72,9 +73,20 @@ test.each<[string, (t: Writer) => Promise<unknown>]>([
 test("a restarted kubelet that has not heard of the deletion protects that pod's volume, and no other", async () => {
   await using t = await startWriter();
   await restartDuringMove(t);
-  await expect(t.volumes().allowReader("data", "n2")).rejects.toThrow(refusal);
+  // The move goes on, because it can evict this pod.
+  expect(await t.volumes().allowReader("data", "n2")).toEqual({ isInUse: true });
   await expect(t.volumes().remove("localVolumes", "data")).rejects.toThrow(refusal);
   expect(await t.volumes().allowReader("other", "n2")).toEqual({ isInUse: false });
+});
+
+test("a volume whose label could not be written is protected too", async () => {
+  await using t = await startWriter();
+  const path = t.volumes().pathOf("localVolumes", "data");
+  t.host.put(`${path}/rows`, "1");
+  t.host.put(siblingPath(path, "label"), undefined);
+  await restartDuringMove(t);
+  expect(await t.volumes().allowReader("data", "n2")).toEqual({ isInUse: true });
+  await expect(t.volumes().remove("localVolumes", "data")).rejects.toThrow(refusal);
 });
 
 test("a container in an unknown state may still write to the volume", async () => {

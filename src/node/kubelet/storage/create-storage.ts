@@ -22,7 +22,7 @@ export type StorageOptions = Omit<PodStorageOptions, "plugins" | "monitor"> &
   VolumeInventoryOptions &
   Omit<
     LocalVolumesOptions,
-    "inventory" | "freezes" | "usersOf" | "pendingUsersOf" | "hasUntrackedUser" | "paths" | "pool"
+    "inventory" | "freezes" | "usersOf" | "pendingUsersOf" | "untrackedClaims" | "paths" | "pool"
   > &
   Omit<VolumePathGuardOptions, "monitor"> &
   PodMountsOptions;
@@ -44,7 +44,7 @@ export function createStorage(options: StorageOptions) {
     isOffline: () => isOffline(options.client),
     usersOf: (path) => pods.usersOf(path),
     pendingUsersOf: (claims) => pods.pendingUsersOf(claims),
-    hasUntrackedUser: (claims) => pods.hasUntrackedUser(claims),
+    untrackedClaims: () => pods.untrackedClaims(),
   });
   // Local volumes are represented as CSI volumes, so their plugin must come first.
   const plugins = [local, csi, createNfsVolumes(options, monitor), createHostPathPlugin(options, paths)];

@@ -47,7 +47,7 @@ function start(users: readonly VolumeConsumer[] = [], options: Partial<LocalVolu
     inventory,
     usersOf: (path) => (path === "/kubelet/volumes/data" ? users : []),
     pendingUsersOf: async () => [],
-    hasUntrackedUser: async () => false,
+    untrackedClaims: async () => [],
     reachPeer: undefined,
     paths: {
       resolve: async (path) => ({ path }),

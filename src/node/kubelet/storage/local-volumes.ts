@@ -62,7 +62,7 @@ export interface LocalVolumesOptions {
   readonly usersOf: (path: string) => readonly VolumeConsumer[];
   /** Returns the pods that may be running with one of the claims, although this kubelet has not set it up yet. */
   readonly pendingUsersOf: PodStorage["pendingUsersOf"];
-  readonly hasUntrackedUser: PodStorage["hasUntrackedUser"];
+  readonly untrackedClaims: PodStorage["untrackedClaims"];
   /** Connects to another node, to fetch volumes from it. */
   readonly reachPeer: ResolvePeer | undefined;
 }
@@ -81,6 +81,9 @@ const freezeMsMax = 10 * 60_000;
  */
 const readerMs = 60_000;
 const poolCheckMs = 250;
+/** Names no pod, because the pod may belong to another tenant. */
+const unknownUsersMessage =
+  'a pod from before the kubelet\'s restart may still use the volume; try again later, or run "agent status"';
 
 export class LocalVolumes implements VolumePlugin {
   readonly #options: LocalVolumesOptions;
@@ -237,8 +240,8 @@ export class LocalVolumes implements VolumePlugin {
    */
   async allowReader(name: string, nodeName: string): Promise<{ readonly isInUse: boolean }> {
     const path = this.pathOf("localVolumes", name);
-    await this.throwIfUsersAreUnknown(path);
-    const isInUse = this.#options.usersOf(path).length > 0 || this.#locks.has(path);
+    const isInUse =
+      (await this.#hasUntrackedUser(path)) || this.#options.usersOf(path).length > 0 || this.#locks.has(path);
     const nowMs = this.#options.world.clock.monotonicMs();
     for (const [directory, { untilMs }] of this.#readers) if (untilMs < nowMs) this.#readers.delete(directory);
     this.#readers.set(name, { nodeName, untilMs: nowMs + readerMs });
@@ -287,11 +290,17 @@ export class LocalVolumes implements VolumePlugin {
 
   /** Call this before deleting or replacing a volume's files, because `usersOf` is incomplete after a restart. */
   async throwIfUsersAreUnknown(path: string): Promise<void> {
-    if (!(await this.#options.hasUntrackedUser(await this.#claimsOf([path])))) return;
-    // The pod is not named, because it may belong to another tenant.
-    throw new Error(
-      'a pod from before the kubelet\'s restart may still use the volume; try again later, or run "agent status"',
-    );
+    if (await this.#hasUntrackedUser(path)) throw new Error(unknownUsersMessage);
+  }
+
+  /** Reports whether a pod that is in the API uses the volume without `usersOf` showing it. Rejects if that is not known. */
+  async #hasUntrackedUser(path: string): Promise<boolean> {
+    const untracked = await this.#options.untrackedClaims();
+    if (untracked === undefined) throw new Error(unknownUsersMessage);
+    if (untracked.length === 0) return false;
+    const [claim] = await this.#claimsOf([path]);
+    // Without a label, the files may belong to any claim.
+    return claim === undefined ? (await this.#options.host.list(path)).length > 0 : untracked.includes(claim);
   }
 
   /** Thaws pods only if there are leftovers, because a pod is frozen only while an incomplete copy exists. */

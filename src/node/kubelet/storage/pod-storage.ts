@@ -174,24 +174,26 @@ export class PodStorage {
   }
 
   /**
-   * Reports whether a running pod may use one of the claims, although `usersOf` does not show it, because a previous
-   * kubelet started it. If that pod has left `pods`, it counts for every claim.
+   * Returns the claims (`namespace/name`) that running pods use although `usersOf` does not show it, because a previous
+   * kubelet started them. Returns undefined if such a pod has left `pods`, because its claims may since have been deleted.
    */
-  async hasUntrackedUser(claims: readonly string[]): Promise<boolean> {
+  async untrackedClaims(): Promise<readonly string[] | undefined> {
     const { runtime, pods, workerPodOf } = this.#options;
     const live = new Set((await runtime.listContainers()).filter(isContainerLive).map(({ sandboxId }) => sandboxId));
-    const sandboxes = await runtime.listSandboxes();
+    const running = (await runtime.listSandboxes()).filter(({ id }) => live.has(id));
     const listed = new Map([...pods()].map((pod) => [pod.metadata.uid, pod]));
-    const isUntracked = (uid: string): boolean => {
-      const pod = listed.get(uid) ?? workerPodOf(uid);
-      if (pod === undefined || specOf(pod).containers.length === 0) return true;
-      return usedVolumesOf(pod).some((volume) => {
+    const claims: string[] = [];
+    for (const { podUid } of running) {
+      const pod = listed.get(podUid) ?? workerPodOf(podUid);
+      if (pod === undefined || specOf(pod).containers.length === 0) return undefined;
+      for (const volume of usedVolumesOf(pod)) {
         const name = claimNameOf(pod, volume);
-        if (name === undefined || this.get(pod, volume.name)) return false;
-        return !listed.has(uid) || claims.includes(`${pod.metadata.namespace}/${name}`);
-      });
-    };
-    return sandboxes.some(({ id, podUid }) => live.has(id) && isUntracked(podUid));
+        if (name === undefined || this.get(pod, volume.name)) continue;
+        if (!listed.has(podUid)) return undefined;
+        claims.push(`${pod.metadata.namespace}/${name}`);
+      }
+    }
+    return claims;
   }
 
   async tearDown(podUid: string): Promise<void> {
