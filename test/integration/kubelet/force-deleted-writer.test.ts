@@ -131,3 +131,17 @@ test.each<[string, (t: Writer) => Promise<unknown>]>([
   expect(t.kubelet.problems()).toEqual([]);
   expect(await t.volumes().allowReader("data", "n2")).toEqual({ isInUse: false });
 });
+
+test("a runtime that is down is not mistaken for a pod that cannot be killed", async () => {
+  await using t = await startWriter();
+  let isDown = false;
+  const list = t.runtime.listSandboxes.bind(t.runtime);
+  t.runtime.listSandboxes = () => (isDown ? Promise.reject(new Error("the runtime is down")) : list());
+  t.runtime.stopContainer = () => Promise.reject(new Error("the runtime is down"));
+  await t.restart();
+  await t.world.advance(10_000);
+  isDown = true;
+  await t.forceDelete("db");
+  await t.world.advance(70_000);
+  expect(JSON.stringify(t.kubelet.problems())).not.toContain("cannot be killed");
+});

@@ -165,6 +165,7 @@ export class PodWorker {
   #isStatusFinal = false;
   /** Monotonic time by which an evicted or force-deleted pod should be down. */
   #killedByMs: number | undefined;
+  /** False while the runtime cannot be read, which is a problem of its own. */
   #hasLiveContainers = false;
   #reclaimed: Promise<void> | undefined;
   #reclaimFailure: FailureTracker | undefined;
@@ -257,8 +258,10 @@ export class PodWorker {
 
   /** Handles deletion of the API object by cleaning up everything that is left of the pod. */
   remove(): void {
-    if (this.#hasObject) this.#state = "orphaned";
-    this.#killedByMs ??= this.#base.world.clock.monotonicMs() + evictionTimeoutMs;
+    if (this.#hasObject) {
+      this.#state = "orphaned";
+      this.#killedByMs = this.#base.world.clock.monotonicMs() + evictionTimeoutMs;
+    }
     this.wake();
   }
 
@@ -393,6 +396,7 @@ export class PodWorker {
       } catch (error) {
         const { name, namespace } = this.#pod.metadata;
         this.#base.world.log.error("failed to sync a pod", { pod: name, namespace, error });
+        this.#hasLiveContainers = false;
         this.#wakeIn(retryMs);
       }
       endStep();
