@@ -73,7 +73,7 @@ test.each<[string, (t: Writer) => Promise<unknown>]>([
 test("a restarted kubelet that has not heard of the deletion protects that pod's volume, and no other", async () => {
   await using t = await startWriter();
   await restartDuringMove(t);
-  // The move goes on, because it can evict this pod.
+  // The move is not refused, because it can evict this pod.
   expect(await t.volumes().allowReader("data", "n2")).toEqual({ isInUse: true });
   await expect(t.volumes().remove("localVolumes", "data")).rejects.toThrow(refusal);
   expect(await t.volumes().allowReader("other", "n2")).toEqual({ isInUse: false });

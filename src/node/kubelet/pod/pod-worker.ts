@@ -165,7 +165,7 @@ export class PodWorker {
   #isStatusFinal = false;
   /** Monotonic time by which an evicted or force-deleted pod should be down. */
   #killedByMs: number | undefined;
-  /** False while the runtime cannot be read, which is a problem of its own. */
+  /** As of the last pass. False if that pass failed, because the state of the containers is then unknown. */
   #hasLiveContainers = false;
   #reclaimed: Promise<void> | undefined;
   #reclaimFailure: FailureTracker | undefined;

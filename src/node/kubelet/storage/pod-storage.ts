@@ -175,7 +175,7 @@ export class PodStorage {
 
   /**
    * Returns the claims (`namespace/name`) that running pods use although `usersOf` does not show it, because a previous
-   * kubelet started them. Returns undefined if such a pod has left `pods`, because its claims may since have been deleted.
+   * kubelet started them. Returns undefined if such a pod has left `pods`. It may then be using any volume.
    */
   async untrackedClaims(): Promise<readonly string[] | undefined> {
     const { runtime, pods, workerPodOf } = this.#options;
