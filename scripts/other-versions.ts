@@ -15,7 +15,7 @@ import { kubernetesRelease } from "#api/index.ts";
 import { assert, formatVersions, isWithin } from "#lib/base/index.ts";
 import { mustRun } from "./run.ts";
 
-const builds = resolve(import.meta.dir, "..", ".cache", "tools", "agents");
+export const builds = resolve(import.meta.dir, "..", ".cache", "tools", "agents");
 const buildMsMax = 20 * 60_000;
 
 /**
@@ -75,9 +75,9 @@ function git(...words: readonly string[]): string | undefined {
 }
 
 /** A binary with edited sources is never benchmarked, so it uses the faster bytecode build. */
-async function build(
+export async function build(
   commit: string,
-  { path, edit }: { path: string; edit?: (sources: string) => void },
+  { path, edit, isBytecode = !!edit }: { path: string; edit?: (sources: string) => void; isBytecode?: boolean },
 ): Promise<void> {
   mkdirSync(builds, { recursive: true });
   const cwd = mkdtempSync(join(builds, "build-"));
@@ -90,7 +90,7 @@ async function build(
     const isCacheInside = isWithin(realpathSync(cwd), realpathSync("."));
     if (hasSameDependencies && isCacheInside) symlinkSync(resolve("node_modules"), join(cwd, "node_modules"));
     edit?.(cwd);
-    await mustRun(["npm", "run", "build", ...(edit ? ["--", "--bytecode"] : [])], { cwd, timeoutMs: buildMsMax });
+    await mustRun(["npm", "run", "build", ...(isBytecode ? ["--", "--bytecode"] : [])], { cwd, timeoutMs: buildMsMax });
     renameSync(join(cwd, "dist/agent"), path);
   } finally {
     rmSync(cwd, { recursive: true, force: true });

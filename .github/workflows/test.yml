@@ -53,7 +53,12 @@ jobs:
       matrix:
         shard: [1, 2, 3, 4]
     steps:
-      - *checkout
+      # The upgrade tests build the released commits from the history.
+      - &checkout-with-history
+        uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+          fetch-depth: 0
       - *trust-checkout
       # Debian has no packages of Traefik and upstream's control plane, so the tests install them from conda-forge.
       - uses: mamba-org/setup-micromamba@v2
@@ -76,7 +81,7 @@ jobs:
     container: *container
     strategy: *shards
     steps:
-      - *checkout
+      - *checkout-with-history
       - *trust-checkout
       - run: npm run test:long -- --shard ${{ matrix.shard }}/${{ strategy.job-total }}
 

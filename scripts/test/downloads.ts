@@ -4,6 +4,7 @@ import { debianSkipReason } from "../debian.ts";
 import { ensureFutureReleases, gitSkipReason } from "../other-versions.ts";
 import { ensureGoModule, ensureGoBinary, findGo } from "../go-binaries.ts";
 import { ensurePythonPackages, type PythonPackages } from "../python-packages.ts";
+import { ensureOldBinaries, releasedCommits, unreleasedCommits } from "../released-commits.ts";
 import {
   type CondaPackage,
   ensureCondaPackage,
@@ -131,6 +132,8 @@ export const downloads = {
   "slow-server": { skipReason: goSkipReason, ensure: () => ensureGoBinary("slow-server") },
   "yaml-reader": { skipReason: goSkipReason, ensure: () => ensureGoBinary("yaml-reader") },
   "future releases": { skipReason: gitSkipReason, ensure: ensureFutureReleases },
+  "released commits": { skipReason: () => undefined, ensure: () => ensureOldBinaries(releasedCommits) },
+  "unreleased commits": { skipReason: () => undefined, ensure: () => ensureOldBinaries(unreleasedCommits) },
   python: fromPyPi("clients"),
   "python servers": fromPyPi("servers"),
 } as const satisfies Record<string, Source>;
