@@ -2,7 +2,6 @@
 import type { Pod } from "#api/types/core.v1.ts";
 import type { AgentCommand } from "#cli/program/command.ts";
 import { createRootCommand } from "#cli/program/root.ts";
-import { markExperimental } from "#cli/program/stability.ts";
 import { type CommandEntry, defineCommand } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { alertCommands } from "#features/alerts/cli/index.ts";
@@ -23,13 +22,10 @@ import { registryImageCommands } from "#features/registry/cli/index.ts";
 import { rotationCommands } from "#features/rotation/cli/index.ts";
 import { volumeListCommands, volumeRecoveryCommands, volumeTransferCommands } from "#features/volumes/cli/index.ts";
 import { loadControlPlane, loadProblemCatalog, loadSimulation, nodeComposition } from "./composition.ts";
-import { stableCommands } from "./stable.ts";
 
 /** Loads the commands that the command line `words` needs, or all commands if it is absent. */
 export async function createProgram(io: Io, words?: readonly string[]): Promise<AgentCommand> {
-  const description =
-    "Kubernetes in one binary: a node, its control plane, and a small kubectl.\n" +
-    "Experimental commands and flags may change in any release.";
+  const description = "Kubernetes in one binary: a node, its control plane, and a small kubectl.";
   const groups = [
     { heading: "Everyday commands:", commands: everydayCommands },
     { heading: "This node:", commands: nodeCommands },
@@ -39,9 +35,7 @@ export async function createProgram(io: Io, words?: readonly string[]): Promise<
     { heading: "Troubleshooting:", commands: inspectionCommands },
     { heading: "Other:", commands: otherCommands },
   ];
-  const program = await createRootCommand(io, { name: "agent", description, groups }, words);
-  markExperimental(program, stableCommands);
-  return program;
+  return createRootCommand(io, { name: "agent", description, groups }, words);
 }
 
 const explainStartFailure = async (pod: Pod) => findStartFailure(await loadProblemCatalog(), pod);

@@ -15,10 +15,13 @@ import { problemDefinitions } from "#cmd/agent/problems.ts";
 import {
   classAnnotations,
   kubunAnnotationPrefix,
+  nginxPrefix,
   routeAnnotations,
 } from "#features/ingress/api/routing/annotations/tables.ts";
 import { monitoringRoutes } from "#features/monitoring/apiserver/index.ts";
 import { formatVersions } from "#lib/base/index.ts";
+import { findDocumentedNames } from "./documented-names.ts";
+import { readReleasedNames } from "./released-names.ts";
 import { scanSourceNames } from "./source-names.ts";
 
 export const publicNamesPath = "docs/reference/public-names.txt";
@@ -35,13 +38,17 @@ export async function listPublicNames(): Promise<readonly string[]> {
     cli: commandsAndFlags(await createProgram(processIo()), "agent"),
     config: nodeOptions.map((option) => option.attributeName()),
     file: dataFiles(),
+    "foreign-key": routeAnnotations[nginxPrefix]!.filter(({ outcome }) => outcome === "honored")
+      .flatMap(({ names }) => names)
+      .map((name) => nginxPrefix + name),
     format: Object.keys(formatVersions),
     http: [...clusterRoutes, ...loadedImagesRoutes, ...monitoringRoutes],
+    "install.sh": readFileSync("scripts/install.sh", "utf8").match(/(?<=^\t+|\| )--[a-z][\w-]+(?=\)| \|)/gm)!,
     key: [...rolloutAnnotations, ...proxyAnnotations.map((name) => kubunAnnotationPrefix + name)],
     problem: Object.keys(problemDefinitions),
   };
   const lines = Object.entries(declared).flatMap(([category, names]) => names.map((name) => `${category} ${name}`));
-  return [...new Set([...lines, ...scanSourceNames()])].sort();
+  return [...new Set([...lines, ...scanSourceNames(), ...findDocumentedNames(readReleasedNames().names)])].sort();
 }
 
 const nodeOptions = Object.values(flagGroups).flatMap((group) =>
@@ -64,6 +71,7 @@ function commandsAndFlags(command: Command, path: string): readonly string[] {
   const children = command.createHelp().visibleCommands(command);
   return [
     path,
+    ...command.aliases().map((alias) => path.replace(/\S+$/, alias)),
     ...command.options.filter(isPublic).map(({ long, short }) => [path, long, short].filter(Boolean).join(" ")),
     ...children.flatMap((child) => commandsAndFlags(child, `${path} ${child.name()}`)),
   ];

@@ -7,7 +7,6 @@ import { processIo } from "#cli/system/process-io.ts";
 import { kubunCrds } from "#cmd/agent/api-server.ts";
 import { createProgram } from "#cmd/agent/commands.ts";
 import { problemDefinitions } from "#cmd/agent/problems.ts";
-import { stableCommands } from "#cmd/agent/stable.ts";
 import { nginxPrefix, routeAnnotations } from "#features/ingress/api/routing/index.ts";
 import { platforms } from "#test/vm/platforms.ts";
 
@@ -68,10 +67,8 @@ function placeholderOf(argument: Command["registeredArguments"][number]): string
 }
 
 function describeNodeFlags(): string {
-  const stable = `${stableCommands.up} ${stableCommands.join}`.split(/\s+/);
-  const markOf = (flag: string) => (stable.includes(flag.replace(/ .*/, "")) ? "" : "(experimental) ");
   const describe = ({ flag, description, default: value }: NodeFlag) =>
-    `- ${code(flag)}: ${escape(markOf(flag) + description)}${typeof value === "string" ? ` (default: ${code(value)})` : ""}`;
+    `- ${code(flag)}: ${escape(description)}${typeof value === "string" ? ` (default: ${code(value)})` : ""}`;
   const groups = Object.entries(flagGroups).map(([name, group]) => {
     const title = flagGroupTitles[name as keyof typeof flagGroups];
     return `## ${title}\n\n${Object.values<NodeFlag>(group).map(describe).join("\n")}`;

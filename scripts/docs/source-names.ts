@@ -20,7 +20,7 @@ const publicInterfaces: Readonly<Record<string, RegExp>> = {
   "annotation-json":
     /^src\/(api|features\/compose)\/.* (PodPath|ServerPath|ImageReport|ContainerOptions|HealthcheckOptions)$/,
   kubeconfig: / ClusterExtension$/,
-  library: /^src\/lab\/library\/types\.ts /,
+  library: /^src\/lab\/library\/types\.ts |^src\/api\/client\/\S+ Client$/,
   "x-kubun": /compose.* (Project|Service|Volume)Extension$/,
 };
 

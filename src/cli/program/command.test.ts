@@ -1,6 +1,5 @@
 import { describe, expect, test } from "bun:test";
 import { createProgram } from "#cmd/agent/commands.ts";
-import { stableCommands } from "#cmd/agent/stable.ts";
 import { bufferIo } from "../terminal/test-io.ts";
 import { AgentCommand } from "./command.ts";
 
@@ -109,19 +108,6 @@ describe("the CLI", () => {
       });
       expect(text().slice(before)).toMatch(/\nExamples?:\n/);
     }
-  });
-
-  test("every stable command and flag exists", () => {
-    const existing = new Set(
-      visible.flatMap((each) => [
-        each.path(),
-        ...each.options.map(({ long, flags }) => `${each.path()} ${long ?? flags}`),
-      ]),
-    );
-    const promised = Object.entries(stableCommands).flatMap(([path, flags]) =>
-      flags.split(/\s+/).map((flag) => `agent ${path} ${flag}`.trim()),
-    );
-    expect(promised.filter((each) => !existing.has(each))).toEqual([]);
   });
 
   test("each short or long flag is defined once in a command", () => {

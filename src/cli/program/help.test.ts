@@ -28,13 +28,3 @@ test.each([
   expect(flags).toEqual(expect.arrayContaining(["--config", "--data-dir", "--advertise", flag]));
   expect(flags).toHaveLength(count);
 });
-
-test("help marks the commands and flags that are not listed as stable", async () => {
-  expect(await helpFor()).toMatch(/chaos +\(experimental\)/);
-  expect(await helpFor("chaos", "check")).toContain("(experimental)");
-  expect(await helpFor("join")).toMatch(/--remote +\(experimental\)/);
-  expect(await helpFor("plan")).toMatch(/--scale +\(experimental\)/);
-  expect(await helpFor("compose")).toMatch(/rollback +\(experimental\)/);
-  expect(await helpFor("token", "delete")).not.toContain("experimental");
-  expect(await helpFor("get")).not.toContain("experimental");
-});

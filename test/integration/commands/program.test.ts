@@ -3,7 +3,6 @@ import { Option } from "commander";
 import { choicesByParser, normalizeArguments, oneOf } from "#cli/program/command.ts";
 import { withGlobalFlagsLast } from "#cli/program/kubectl.ts";
 import { createRootCommand, runProgram } from "#cli/program/root.ts";
-import { markExperimental } from "#cli/program/stability.ts";
 import { defineCommand } from "#cli/program/syntax.ts";
 import { bufferIo } from "#cli/terminal/test-io.ts";
 import { createProgram } from "#cmd/agent/commands.ts";
@@ -141,7 +140,6 @@ async function runTool(line: string, signal = new AbortController().signal) {
   const own = bufferIo({ signal });
   const words = wordsOf(line);
   const program = await createRootCommand(own.io, { name: "tool", description: "A tool.", groups }, words);
-  markExperimental(program, { old: "", "old show": "-q --dry-run\n  --as" });
   const code = await runProgram(own.io, withFixedWidth(program), words);
   return { code, output: own.text() + own.errors(), loaded: commandsBelow(program).map((each) => each.name()) };
 }
