@@ -12,42 +12,41 @@ import {
 } from "node:fs";
 import { join, resolve } from "node:path";
 import { kubernetesRelease } from "#api/index.ts";
-import { assert, formatVersions, isWithin } from "#lib/base/index.ts";
+import { assert, clusterFormats, formatVersions, isWithin } from "#lib/base/index.ts";
 import { mustRun } from "./run.ts";
 
 export const builds = resolve(import.meta.dir, "..", ".cache", "tools", "agents");
 const buildMsMax = 20 * 60_000;
 
 /**
- * Two simulated future releases, built by patching the latest commit. They migrate two formats in the two steps that
- * docs/guides/upgrade.md prescribes: the upgrade state, which each binary passes to the next, and CNI attachments,
- * which outlast an upgrade.
+ * A simulated future release, built by patching the latest commit. It is two Kubernetes minor versions ahead, and adds a
+ * cluster format in which pod IP allocations on disk and join tokens in the store are wrapped in a field `envelope`.
  */
-export const futureReleases = {
-  next: { version: "98.0.0", kubernetesMinor: kubernetesRelease.minor + 1, writesNewFormat: false },
-  afterNext: { version: "99.0.0", kubernetesMinor: kubernetesRelease.minor + 1, writesNewFormat: true },
+export const futureRelease = {
+  version: "99.0.0",
+  kubernetesMinor: kubernetesRelease.minor + 2,
+  clusterFormat: clusterFormats.max + 1,
+  /** Differs only in its number, which the consensus thread writes. */
+  raftLog: formatVersions.raftLog.readsMax + 1,
 } as const;
-
-export type FutureRelease = (typeof futureReleases)[keyof typeof futureReleases];
 
 /** Returns why no commit can be built, or undefined. */
 export function gitSkipReason(): string | undefined {
   return Bun.which("git") && git("rev-parse", "HEAD") ? undefined : "this copy of the sources is no Git repository";
 }
 
-/** Returns the path of the binary, which exists after `ensureFutureReleases`. */
-export const futureReleaseBinaryPath = ({ version }: FutureRelease): string =>
-  join(builds, `${git("log", "-1", "--format=%H", "--", "src", "cmd")}-${version}`);
+/** Returns the path of the binary, which exists after `ensureFutureRelease`. */
+export const futureReleaseBinaryPath = (): string =>
+  join(builds, `${git("log", "-1", "--format=%H", "--", "src", "cmd", "scripts/other-versions.ts")}-future`);
 
-/** Builds the future releases unless they are cached. Rejects with the failed step's output. */
-export async function ensureFutureReleases(): Promise<void> {
-  for (const release of Object.values(futureReleases)) {
-    const path = futureReleaseBinaryPath(release);
-    if (!existsSync(path)) await build("HEAD", { path, edit: (sources) => editInto(release, sources) });
-  }
+/** Builds the future release unless it is cached. Rejects with the failed step's output. */
+export async function ensureFutureRelease(): Promise<void> {
+  const path = futureReleaseBinaryPath();
+  if (!existsSync(path)) await build("HEAD", { path, edit: editIntoFutureRelease });
 }
 
-function editInto({ version, kubernetesMinor, writesNewFormat }: FutureRelease, sources: string): void {
+function editIntoFutureRelease(sources: string): void {
+  const { version, kubernetesMinor, clusterFormat } = futureRelease;
   const replace = (file: string, pattern: RegExp, replacement: string): void => {
     const text = readFileSync(join(sources, file), "utf8");
     assert(pattern.test(text), `${file} does not match ${pattern}`);
@@ -55,11 +54,34 @@ function editInto({ version, kubernetesMinor, writesNewFormat }: FutureRelease, 
   };
   replace("package.json", /"version": ".*"/, `"version": "${version}"`);
   replace("src/api/release.ts", /minor: \d+/, `minor: ${kubernetesMinor}`);
-  for (const name of ["upgradeState", "cniAttachment"] as const) {
-    const { writes } = formatVersions[name];
-    const versions = { writes: writesNewFormat ? writes + 1 : writes, readsMin: writes, readsMax: writes + 1 };
-    replace("src/lib/base/formats.ts", new RegExp(`${name}: .*,`), `${name}: ${JSON.stringify(versions)},`);
+
+  const formats = "src/lib/base/formats.ts";
+  replace(formats, /, max: \d+ \}/, `, max: ${clusterFormat} }`);
+  for (const name of ["addressRecord", "clusterRecord", "raftLog"] as const) {
+    const step = `${clusterFormat}: ${formatVersions[name].readsMax + 1}`;
+    replace(formats, new RegExp(`(${name}: versioned\\(.*) \\}\\)`), `$1, ${step} })`);
   }
+
+  const write = (file: string, pattern: RegExp, replacement: string): void => {
+    replace(file, pattern, replacement);
+    replace(file, /^/, 'import * as base from "#lib/base/index.ts";\n');
+  };
+  const isNew = `base.hasClusterFormat(${clusterFormat})`;
+  write(
+    "src/node/network/pool.ts",
+    /\.\.\.reservation \}\)/,
+    `...(${isNew} ? { envelope: reservation } : reservation) })`,
+  );
+  write(
+    "src/cluster/api/token-handlers.ts",
+    /encodeRecord\(record\)/,
+    `encodeRecord(${isNew} ? { format: base.formatVersions.clusterRecord.writes, envelope: record } : record)`,
+  );
+  replace(
+    "src/lib/base/schema/index.ts",
+    /return validate\(schema, value, /,
+    "return validate(schema, value?.envelope ?? value, ",
+  );
 }
 
 /** Builds a commit unless it is cached, and returns the binary's path. `commit` is a full hash. */

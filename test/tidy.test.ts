@@ -332,7 +332,7 @@ const filesWithIo: readonly string[] = [
   "cluster/certificates/certificate-source.ts",
   "cluster/membership/join-client.ts",
   "cluster/reverse-tunnel/{local-sockets,locate-server,sockets}.ts",
-  "cluster/upgrade/{binaries,binary-store,state,stored-formats,upgrade-agent}.ts",
+  "cluster/upgrade/{binaries,binary-store,state,upgrade-agent}.ts",
   "features/autoscaler/controllers/providers/**",
   "dashboard/browser/**",
   "features/*/{app,cli,ui}/**",

@@ -36,6 +36,7 @@ import { certificates, initialServerAddresses } from "#app/server/certificates/c
 import { credentialRotation } from "#app/server/certificates/credential-rotation.host.ts";
 import { keyRepair } from "#app/server/certificates/key-repair.host.ts";
 import type { ServerComposition } from "#app/server/composition.ts";
+import { clusterFormatWatch } from "#app/server/membership/cluster-format.host.ts";
 import { nodeRecords } from "#app/server/membership/node-records.host.ts";
 import { registration } from "#app/server/membership/registration.ts";
 import { serverPodNetwork } from "#app/server/membership/pod-cidr.ts";
@@ -106,6 +107,7 @@ export const serverComponents: ComponentList = [
   adminSocket,
   apiListeners,
   nodeRecords,
+  clusterFormatWatch,
   registration,
   apiAddress,
   probeResponder,

@@ -1,7 +1,7 @@
 /** Third-party tools that tests need. They are downloaded first, because the tests' namespaces have no network. */
 import { existsSync } from "node:fs";
 import { debianSkipReason } from "../debian.ts";
-import { ensureFutureReleases, gitSkipReason } from "../other-versions.ts";
+import { ensureFutureRelease, gitSkipReason } from "../other-versions.ts";
 import { ensureGoModule, ensureGoBinary, findGo } from "../go-binaries.ts";
 import { ensurePythonPackages, type PythonPackages } from "../python-packages.ts";
 import { ensureOldBinaries, releasedCommits, unreleasedCommits } from "../released-commits.ts";
@@ -131,7 +131,7 @@ export const downloads = {
   "etcd-robustness": { skipReason: goSkipReason, ensure: () => ensureGoBinary("etcd-robustness") },
   "slow-server": { skipReason: goSkipReason, ensure: () => ensureGoBinary("slow-server") },
   "yaml-reader": { skipReason: goSkipReason, ensure: () => ensureGoBinary("yaml-reader") },
-  "future releases": { skipReason: gitSkipReason, ensure: ensureFutureReleases },
+  "future release": { skipReason: gitSkipReason, ensure: ensureFutureRelease },
   "released commits": { skipReason: () => undefined, ensure: () => ensureOldBinaries(releasedCommits) },
   "unreleased commits": { skipReason: () => undefined, ensure: () => ensureOldBinaries(unreleasedCommits) },
   python: fromPyPi("clients"),

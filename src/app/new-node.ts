@@ -5,10 +5,10 @@ import { basename, join } from "node:path";
 import { loadOrCreateJoinKeys, removeWorkerKeys } from "#cluster/certificates/index.ts";
 import { joinCluster, JoinUnconfirmedError } from "#cluster/membership/index.ts";
 import { locateServer } from "#cluster/reverse-tunnel/index.ts";
-import { formatVersions, type IpFamily, isIp, isLoopbackIp, joinHostPort, type World } from "#lib/base/index.ts";
+import { clusterFormats, type IpFamily, isIp, isLoopbackIp, joinHostPort, type World } from "#lib/base/index.ts";
 import { renameDurablySync, replaceFileSync, systemRandom } from "#lib/base/io.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
-import type { JoinResponse, JoinRequest } from "#store/cluster/index.ts";
+import { type JoinResponse, type JoinRequest, joinVersion } from "#store/cluster/index.ts";
 import { randomIdentity } from "#store/member/index.ts";
 import { ConfigError } from "./config/config-error.ts";
 import { firstUnusedPath } from "./config/data-directory/free-name.ts";
@@ -19,7 +19,6 @@ import { totalShutdownMs } from "./config/flags/pod-flags.ts";
 import { localApiServerUrl, nodeAddress } from "./config/network/addresses.ts";
 import { machineIpAddresses, withSourceAddressForPeer } from "./config/network/preferred-addresses.host.ts";
 import type { NodeConfig } from "./config/node-config.ts";
-import { kubernetesVersion } from "./config/version.ts";
 import { usesDataplane } from "./preflight/preflight.ts";
 import { findCidrConflicts } from "./preflight/cidr-conflicts.ts";
 
@@ -31,6 +30,7 @@ export function bootstrapNodeFile(config: NodeConfig): NodeFile {
     role: "server",
     memberId: config.datastore === undefined ? memberId : 0,
     clusterInit: true,
+    format: clusterFormats.max,
     settings: {
       podCidr,
       serviceCidr,
@@ -80,6 +80,7 @@ export async function joinAsNewNode(
     role,
     memberId,
     clusterInit: false,
+    format: answer.clusterFormat,
     settings,
     ...located,
     ...thisMachine(),
@@ -169,7 +170,7 @@ async function askToJoin({ world, config: given, paths, proveFormerKeys }: JoinC
     };
   };
   try {
-    return await joinCluster({ world, peer, token, keys, proveFormerKeys, version: kubernetesVersion, describeNode });
+    return await joinCluster({ world, peer, token, keys, proveFormerKeys, version: joinVersion, describeNode });
   } catch (error) {
     if (keys.areNew && !(error instanceof JoinUnconfirmedError)) removeWorkerKeys(directory);
     throw error;
@@ -192,7 +193,7 @@ export function buildNodeFile(config: NodeConfig, cluster: NodeFileCluster): Nod
   const server = localApiServerUrl(config);
   const datastore = config.datastore && { datastore: config.datastore.endpoints };
   return {
-    format: formatVersions.dataDirectory.writes,
+    format: cluster.format ?? clusterFormats.min,
     nodeName,
     podCidr,
     serviceCidr,

@@ -3,7 +3,7 @@
  * later starts.
  */
 import { removeWorkerKeys } from "#cluster/certificates/index.ts";
-import { equalJson, errorMessage, type World } from "#lib/base/index.ts";
+import { equalJson, errorMessage, useClusterFormat, type World } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { setOomScoreAdj } from "#lib/linux/io.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
@@ -114,6 +114,7 @@ export async function startNode(
     if (!checked.isFirstStart) scrubBeforeStart(world, paths, file.cluster.role);
     // Write `node.json` before creating anything else, so that `agent reset` can undo an incomplete first start.
     writeNodeFile(paths.node, file);
+    useClusterFormat(file.cluster.format);
     const { role, settings } = file.cluster;
     if (role === "server" && given.isRemote) {
       throw new ConfigError(
@@ -128,7 +129,12 @@ export async function startNode(
       stopPods: () => runner.get(subprocesses).stopPods(),
     });
     runner.provide(adminSocketServer, socket);
-    const present = { ...file, ...buildNodeFile(config, file.cluster), publicHosts: publicHosts(config) };
+    const present = {
+      ...file,
+      ...buildNodeFile(config, file.cluster),
+      format: file.format,
+      publicHosts: publicHosts(config),
+    };
     const hasMoved = file.publicHosts !== undefined && !equalJson(file.publicHosts, present.publicHosts);
     runner.provide(
       nodeIdentity,

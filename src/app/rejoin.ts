@@ -81,7 +81,9 @@ async function joinAgain(
     const { removePodsAndNetwork } = await import("./maintenance/reset.ts");
     await removePodsAndNetwork(paths, old, () => undefined);
   }
-  await commitRejoin(paths, keepsAddresses && nodePodCidr ? { ...file, nodePodCidr } : file, createFileDisk());
+  // The volumes and images keep the format in which the former cluster wrote them.
+  const next = { ...file, format: Math.max(old.format, file.format) };
+  await commitRejoin(paths, keepsAddresses && nodePodCidr ? { ...next, nodePodCidr } : next, createFileDisk());
 }
 
 async function finish(paths: DataPaths, print: (text: string) => void): Promise<void> {

@@ -18,9 +18,11 @@ export class SystemdCluster implements AsyncDisposable {
   readonly #segment: NetworkSegment;
   readonly #directory = testDirectory();
   readonly #isUpgradable: boolean;
+  readonly #binary: string;
 
   /** Without `isUpgradable`, the machines share one read-only binary, which saves copying it to each disk. */
-  constructor(count: number, { isUpgradable = false } = {}) {
+  constructor(count: number, { isUpgradable = false, binary = agentPath } = {}) {
+    this.#binary = binary;
     this.#isUpgradable = isUpgradable;
     this.#segment = new NetworkSegment(count);
     this.machines = this.#segment.machines.map((each) => new SystemdMachine(each));
@@ -34,7 +36,7 @@ export class SystemdCluster implements AsyncDisposable {
         ? []
         : ["--join", first.address, "--token-file", this.#write("token", await first.must("agent", "token", "create"))];
     await machine.boot();
-    await machine.must(...(this.#isUpgradable ? ["cp"] : ["ln", "-s"]), agentPath, "/usr/local/bin/agent");
+    await machine.must(...(this.#isUpgradable ? ["cp"] : ["ln", "-s"]), this.#binary, "/usr/local/bin/agent");
     await machine.must("agent", "install", "--no-check", ...joining, ...flags);
     if (machine === first)
       await first.must("agent", "image", "import", this.#write("image", await busyboxTar()), "--name", busyboxImage);

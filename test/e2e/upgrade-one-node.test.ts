@@ -2,9 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { appendFileSync, copyFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { kubernetesRelease } from "#api/index.ts";
 import type { UpgradeStatus } from "#cluster/api/index.ts";
-import { formatVersions } from "#lib/base/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testDirectory } from "../support/test-directory.ts";
@@ -53,11 +51,8 @@ describe.skipIf(cannotRun(skipReason))("an upgrade of the only node", () => {
     expect(await node.must(["get", "secret/kept", "-o", "jsonpath={.data.word}"])).toBe(btoa("hello"));
   }
 
-  test.each([
-    [{ formats: { raftLog: { writes: 0, readsMin: 0, readsMax: 0 } } }, "cannot read raftLog version 0"],
-    [{ kubernetesMinor: 1 }, "more than one minor version away"],
-  ])("is checked against the server's version, not the client's: %j", async (difference, reason) => {
-    const server = { kubernetesMinor: kubernetesRelease.minor, formats: formatVersions, ...difference };
+  test("is checked against the cluster's format, not the client's", async () => {
+    const server = { formats: { dataDirectory: { writes: 99, readsMin: 3, readsMax: 99 } } };
     const nodes = [{ name: "m1", role: "leader" }];
     await using older = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => Response.json({ nodes, server }) });
     const kubeconfig = join(directory, "older.kubeconfig");
@@ -65,7 +60,7 @@ describe.skipIf(cannotRun(skipReason))("an upgrade of the only node", () => {
     const contexts = [{ name: "older", context: { cluster: "older" } }];
     writeFileSync(kubeconfig, JSON.stringify({ clusters, contexts, "current-context": "older" }));
     const result = await run([agentPath, "upgrade", next, "--dry-run", "--kubeconfig", kubeconfig]);
-    expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining(reason) });
+    expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining("does not support cluster format 99") });
   });
 
   test("is rolled back if the new binary does not start", async () => {

@@ -1,50 +1,113 @@
-/**
- * Upgrades a cluster across a Kubernetes minor version and a format change with `agent upgrade`, and rolls it all back.
- */
+/** Takes a cluster from the first release that can roll straight to a future release, and switches to its format. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { generateKeyPairSync } from "node:crypto";
-import { copyFileSync, mkdirSync, rmSync } from "node:fs";
+import { copyFileSync, globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { futureReleaseBinaryPath, futureReleases, gitSkipReason } from "#scripts/other-versions.ts";
+import { futureRelease, futureReleaseBinaryPath, gitSkipReason } from "#scripts/other-versions.ts";
 import { finishReleaseDirectory } from "#scripts/release/directory.ts";
-import { kubernetesRelease } from "#api/index.ts";
+import { oldBinaryPath, releasedCommits } from "#scripts/released-commits.ts";
 import { architecture } from "#app/index.ts";
 import { formatPublicKey } from "#cli/arguments/release-signature.ts";
 import type { UpgradeStatus } from "#cluster/api/index.ts";
 import { sha256OfFile } from "#cluster/upgrade/io.ts";
 import { NetworkSegment } from "#lab/chaos/segment.ts";
+import { clusterFormats } from "#lib/base/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testDirectory } from "../support/test-directory.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 import { monitors } from "./node-inspection.ts";
+import { SystemdCluster, until } from "./systemd-cluster.ts";
+import { noSystemd } from "./systemd-machine.ts";
 
 const timeoutMs = 600_000;
+const old = oldBinaryPath(releasedCommits.find(({ format }) => format === clusterFormats.min)!);
+const future = futureReleaseBinaryPath();
+const { clusterFormat } = futureRelease;
+const newerData = `was written by a newer version of kubun (format ${clusterFormat};`;
 
-describe.skipIf(cannotRun(skipReason, gitSkipReason()))("one cluster is upgraded", () => {
+function copyOf(binary: string): string {
+  const path = join(testDirectory(), "agent");
+  copyFileSync(binary, path);
+  return path;
+}
+
+const failure = (text: string) => ({ code: 1, stderr: expect.stringContaining(text) });
+
+describe.skipIf(cannotRun(skipReason, gitSkipReason()))("one cluster", () => {
   const nodes: Cluster[] = [];
-  const first = () => nodes[0]!;
+  const first = (): Cluster => nodes[0]!;
+  const worker = (): Cluster => nodes[2]!;
   let segment: NetworkSegment;
   let podProcesses: readonly number[];
 
+  function newNode(binary: string, ...flags: readonly string[]): Cluster {
+    const { name, inside } = segment.machines[nodes.length]!;
+    nodes.push(
+      new Cluster(["--node-name", name, ...flags], {
+        bind: "0.0.0.0",
+        wrap: inside,
+        binary: copyOf(binary),
+        cliBinary: future,
+      }),
+    );
+    return nodes.at(-1)!;
+  }
+
+  /** Runs the command with the installed binary, as a user would. */
+  const agent = (...words: readonly string[]) =>
+    run(segment.machines[0]!.inside([first().binary, ...words]), {
+      env: { KUBECONFIG: first().kubeconfig },
+      timeoutMs,
+    });
+  const newToken = async (): Promise<string> => (await agent("token", "create")).stdout.trim();
+  const enter = async (node: Cluster) => node.join(segment.machines[0]!.address, await newToken());
+  const readStatus = async () => JSON.parse(await first().must(["get", "--raw", "/kubun/v1/upgrade"])) as UpgradeStatus;
+  const untilHealthy = () =>
+    until("all nodes are healthy", async () => (await readStatus()).nodes.every((each) => !each.unhealthyReason));
+  const finalize = (...words: readonly string[]) => agent("upgrade", "--finalize", "--yes", ...words);
+
+  async function upgrade(...words: readonly string[]) {
+    await untilHealthy();
+    return agent("upgrade", "--yes", "--min-healthy-time", "500ms", "--timeout", "5m", ...words);
+  }
+
+  async function runPod(name: string, nodeName: string): Promise<void> {
+    const overrides = JSON.stringify({ spec: { nodeName, terminationGracePeriodSeconds: 0 } });
+    await first().must(["run", name, "--image", busyboxImage, "--overrides", overrides, "--", "sleep", "3600"]);
+    await first().must(["wait", "--for=condition=Ready", `pod/${name}`, "--timeout=55s"]);
+  }
+
+  async function expectIntactOn(binary: string): Promise<void> {
+    const running = await Promise.all(nodes.map((node) => sha256OfFile(`/proc/${node.agent!.pid}/exe`)));
+    expect(new Set(running)).toEqual(new Set([await sha256OfFile(binary)]));
+    expect(await first().must(["get", "secret", "kept", "-o", "jsonpath={.data.word}"])).toBe(btoa("hello"));
+    expect(await eventually("exec", () => first().must(["exec", "sleeper", "--", "echo", "hello"]))).toBe("hello\n");
+    expect(monitors(first()).map(({ pid }) => pid)).toEqual(expect.arrayContaining([...podProcesses]));
+  }
+
+  const holds = ({ dataDirectory }: Cluster, pattern: string, text: string): boolean =>
+    globSync(join(dataDirectory, pattern), { withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .some(({ parentPath, name }) => readFileSync(join(parentPath, name)).includes(text));
+  const formatOf = ({ dataDirectory }: Cluster) =>
+    JSON.parse(readFileSync(join(dataDirectory, "node.json"), "utf8")).format;
+
+  /** Creates a token and pods. Returns whether the store, a server's kubelet and a worker's have the new layout. */
+  async function writeData(name: string): Promise<readonly boolean[]> {
+    await newToken();
+    await Promise.all(["m1", "m3"].map((node) => runPod(`${name}-${node}`, node)));
+    const inKubelets = [first(), worker()].map((node) => holds(node, "network/addresses/*", '"envelope"'));
+    return [holds(first(), "member/**", '"envelope"'), ...inKubelets];
+  }
+
   beforeAll(async () => {
-    const directory = testDirectory();
-    segment = new NetworkSegment(3);
-    for (const { name, inside } of segment.machines) {
-      const binary = join(directory, name, "agent");
-      mkdirSync(join(directory, name));
-      copyFileSync(agentPath, binary);
-      nodes.push(new Cluster(["--node-name", name], { bind: "0.0.0.0", wrap: inside, binary }));
-    }
-    await first().start();
-    const token = (await first().cli(["token", "create", "--uses", "2"])).stdout.trim();
-    for (const node of nodes.slice(1)) await node.join(segment.machines[0]!.address, token);
+    segment = new NetworkSegment(5);
+    await newNode(old).start();
     await importBusybox(first());
-    const overrides = JSON.stringify({ spec: { nodeName: "m1", terminationGracePeriodSeconds: 0 } });
-    await first().must(["run", "sleeper", "--image", busyboxImage, "--overrides", overrides, "--", "sleep", "3600"]);
     await first().must(["create", "secret", "generic", "kept", "--from-literal", "word=hello"]);
-    await first().must(["wait", "--for=condition=Ready", "pod/sleeper", "--timeout=55s"]);
+    await runPod("sleeper", "m1");
     podProcesses = monitors(first()).map(({ pid }) => pid);
   }, timeoutMs);
 
@@ -53,99 +116,125 @@ describe.skipIf(cannotRun(skipReason, gitSkipReason()))("one cluster is upgraded
     segment?.[Symbol.dispose]();
   });
 
-  /** Runs the command with the installed binary, as a user would. */
-  async function upgrade(words: readonly string[]) {
-    const isHealthy = async () => {
-      const status = JSON.parse(await first().must(["get", "--raw", "/kubun/v1/upgrade"])) as UpgradeStatus;
-      return status.nodes.every(({ unhealthyReason }) => !unhealthyReason);
-    };
-    await eventually("all nodes are healthy", isHealthy, 120_000, 250);
-    const command = [first().binary, "upgrade", "--yes", "--min-healthy-time", "500ms", "--timeout", "5m", ...words];
-    return run(segment.machines[0]!.inside(command), {
-      env: { KUBECONFIG: first().kubeconfig },
-      timeoutMs,
-    });
-  }
+  const step = (title: string, body: () => Promise<void>): void => test(title, body, timeoutMs);
 
-  /** Returns the command's output. */
-  async function upgradeTo(binary: string, minor: number, words: readonly string[] = [binary]): Promise<string> {
-    const result = await upgrade(words);
-    expect(result).toMatchObject({
-      code: 0,
-      stderr: expect.stringMatching(/^New binary: .*\nThe upgrade can begin\.\n$/s),
-    });
-    const running = await Promise.all(nodes.map(({ agent }) => sha256OfFile(`/proc/${agent!.pid}/exe`)));
-    expect(new Set(running)).toEqual(new Set([await sha256OfFile(binary)]));
-    await eventually("the kubelets have the version", async () => {
-      const versions = await first().must([
-        "get",
-        "nodes",
-        "-o",
-        "jsonpath={.items[*].status.nodeInfo.kubeletVersion}",
-      ]);
-      return versions.split(" ").filter((each) => each.startsWith(`v1.${minor}.`)).length === 3;
-    });
-    expect(await first().must(["get", "secret", "kept", "-o", "jsonpath={.data.word}"])).toBe(btoa("hello"));
-    expect(await eventually("exec", () => first().must(["exec", "sleeper", "--", "echo", "hello"]))).toBe("hello\n");
-    expect(monitors(first()).map(({ pid }) => pid)).toEqual([podProcesses[0]!]);
-    return result.stderr + result.stdout;
-  }
-
-  const { next, afterNext } = futureReleases;
-  const step = (title: string, body: () => Promise<unknown>) =>
-    test(
-      title,
-      async () => {
-        await body();
-      },
-      timeoutMs,
-    );
-
-  step("not to a release that writes a format which this one cannot read", async () => {
-    expect(await upgrade([futureReleaseBinaryPath(afterNext)])).toMatchObject({
-      code: 1,
-      stderr: expect.stringContaining("the running binary cannot read upgradeState"),
-    });
-  });
-
-  step("to a signed release of the next minor version", async () => {
+  step("admits a server of the future release, and upgrades to that release by its signature", async () => {
+    await enter(newNode(future));
     const directory = testDirectory();
     const { privateKey } = generateKeyPairSync("ed25519");
-    copyFileSync(futureReleaseBinaryPath(next), join(directory, `agent-linux-${architecture}`));
+    copyFileSync(future, join(directory, `agent-linux-${architecture}`));
     await finishReleaseDirectory(directory, privateKey);
     const key = formatPublicKey(privateKey);
-    expect(
-      await upgradeTo(futureReleaseBinaryPath(next), next.kubernetesMinor, [directory, "--public-key", key]),
-    ).toContain(`signed by the key ${key}`);
+    expect(await upgrade(directory, "--public-key", key)).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining(`signed by the key ${key}`),
+    });
+    await expectIntactOn(future);
+    expect(await first().must(["get", "--raw", "/version"])).toContain(`v1.${futureRelease.kubernetesMinor}.`);
   });
 
-  step("without a joining or restarting node in the problem timeline", async () => {
+  step("has no joining or restarting node in the problem timeline", async () => {
     const { stdout } = await first().cli(["status", "--history", "-o", "json"]);
     expect(stdout).toContain('"upgrade"');
     expect(stdout).not.toMatch(/MemberDown|NodeNotRe|ComponentStarting/);
   });
 
-  step("to the release that writes the new format", () =>
-    upgradeTo(futureReleaseBinaryPath(afterNext), afterNext.kubernetesMinor),
-  );
-
-  step("back to the release that only reads it", () => upgradeTo(futureReleaseBinaryPath(next), next.kubernetesMinor));
-
-  /** Safe here, because these nodes use no CNI plugin. */
-  const forgetStoredFormats = ({ dataDirectory }: Cluster) => {
-    for (const suffix of [".mirror", ""]) rmSync(join(dataDirectory, `upgrade/formats.json${suffix}`), { force: true });
-  };
-
-  step("not further back to a release that cannot read the stored data, as a dry run predicts", async () => {
-    const refusal = { code: 1, stderr: expect.stringContaining("the new binary cannot read cniAttachment version") };
-    expect(await upgrade([agentPath, "--dry-run"])).toMatchObject(refusal);
-    // The other nodes still refuse if the server that receives the request has no such data.
-    forgetStoredFormats(first());
-    expect(await upgrade([agentPath])).toMatchObject(refusal);
+  step("admits a worker of the old release, which blocks the switch", async () => {
+    await enter(newNode(old, "--role", "worker"));
+    expect(await finalize()).toMatchObject(failure("the binary on m3 does not support it"));
   });
 
-  step("back to this commit once that data is gone", () => {
-    for (const node of nodes.slice(1)) forgetStoredFormats(node);
-    return upgradeTo(agentPath, kubernetesRelease.minor);
+  step("writes the old format on the future release, so that a downgrade works", async () => {
+    expect(await upgrade(future)).toMatchObject({ code: 0, stdout: expect.stringContaining('upgrade --finalize"') });
+    expect(await writeData("before")).toEqual([false, false, false]);
+    expect(await upgrade(join(first().dataDirectory, "agent.previous"))).toMatchObject({ code: 0 });
+    await expectIntactOn(old);
+    expect(await agent("token", "list")).toMatchObject({ code: 0 });
+  });
+
+  step("does not switch while a node is down", async () => {
+    expect(await upgrade(future)).toMatchObject({ code: 0 });
+    expect(await finalize("--dry-run")).toMatchObject({ code: 0 });
+    await worker().crash();
+    await until("m3 is down", async () => (await readStatus()).clusterFormat?.refusal);
+    expect(await finalize()).toMatchObject(failure("the binary on m3 is unknown while it is down"));
+    await worker().join();
+    await untilHealthy();
+    expect(nodes.map(formatOf)).toEqual(nodes.map(() => clusterFormats.min));
+  });
+
+  step("switches without a restart, and then writes the new format", async () => {
+    const done = { code: 0, stdout: `All nodes write cluster format ${clusterFormat}.\n` };
+    expect(await finalize()).toMatchObject(done);
+    expect(nodes.map(formatOf)).toEqual(nodes.map(() => clusterFormat));
+    expect(await writeData("after")).toEqual([true, true, true]);
+    expect(await finalize()).toMatchObject({ ...done, stderr: expect.stringContaining("nothing to raise") });
+    await expectIntactOn(future);
+  });
+
+  step("refuses a downgrade, whichever binary runs the command", async () => {
+    for (const binary of [old, agentPath])
+      expect(await upgrade(binary)).toMatchObject(failure(`does not support cluster format ${clusterFormat}`));
+    const command = segment.machines[0]!.inside([old, "upgrade", old, "--yes", "--kubeconfig", first().kubeconfig]);
+    expect(await run(command)).toMatchObject(failure(`cannot read dataDirectory version ${clusterFormat}`));
+    await expectIntactOn(future);
+  });
+
+  step("reads both formats after a restart, while the old release refuses the data directory", async () => {
+    for (const node of [first(), worker()]) await node.crash();
+    const command = [old, "up", "--data-dir", first().dataDirectory, "--node-name", "m1"];
+    expect(await run(segment.machines[0]!.inside(command))).toMatchObject(failure(newerData));
+    await first().start();
+    await worker().join();
+    await untilHealthy();
+    for (const pod of ["before-m3", "after-m3", "after-m1"])
+      await until(`exec in ${pod}`, () => first().must(["exec", pod, "--", "echo", "hello"]));
+    expect(await agent("token", "list")).toMatchObject({ code: 0 });
+    await expectIntactOn(future);
+  });
+
+  step("starts a new server in the new format, and refuses a node of the old release", async () => {
+    const server = newNode(future);
+    await enter(server);
+    expect(formatOf(server)).toBe(clusterFormat);
+    expect(holds(server, "member/**", `{"format":${futureRelease.raftLog},`)).toBe(true);
+    await expect(enter(newNode(old))).rejects.toThrow(`the cluster has format ${clusterFormat}`);
+  });
+
+  step("is restored from a snapshot in the new format, which the old release refuses", async () => {
+    const snapshot = join(testDirectory(), "snapshot.db");
+    expect(await agent("snapshot", "save", snapshot, "--data-dir", first().dataDirectory)).toMatchObject({ code: 0 });
+    const { inside } = segment.machines[4]!;
+    await using restored = new Cluster(["--node-name", "m5", "--runtime", "simulated"], {
+      wrap: inside,
+      bind: "0.0.0.0",
+      binary: future,
+      cliBinary: future,
+    });
+    const flags = ["--data-dir", restored.dataDirectory, "--node-name", "m5", "--missing-nodes", "remove"];
+    const restore = (binary: string) => run(inside([binary, "snapshot", "restore", snapshot, ...flags]));
+    expect(await restore(old)).toMatchObject(failure(newerData));
+    expect(await restore(future)).toMatchObject({ code: 0 });
+    await restored.start();
+    const status = JSON.parse(await restored.must(["get", "--raw", "/kubun/v1/upgrade"])) as UpgradeStatus;
+    expect(status.clusterFormat).toMatchObject({ current: clusterFormat, pending: [] });
   });
 });
+
+test.skipIf(cannotRun(skipReason, gitSkipReason(), noSystemd))(
+  "a new cluster has the newest format across a reboot, and the old release does not install over it",
+  async () => {
+    await using cluster = new SystemdCluster(1, { isUpgradable: true, binary: copyOf(future) });
+    const machine = cluster.machines[0]!;
+    await cluster.install(machine);
+    const mainPid = () => machine.must("systemctl", "show", "kubun", "-P", "MainPID");
+    const before = await mainPid();
+    expect(await machine.run(copyOf(old), "install", "--no-check")).toMatchObject(failure(newerData));
+    expect(await mainPid()).toBe(before);
+
+    await machine.reboot();
+    const output = await until("the node is up", () => machine.must("agent", "upgrade", "--finalize"));
+    expect(output).toBe(`All nodes write cluster format ${clusterFormat}.\n`);
+  },
+  timeoutMs,
+);

@@ -3,12 +3,6 @@ import { formatVersions } from "#lib/base/index.ts";
 import { PackedFormat } from "#lib/pack/index.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";
 
-export const adminRequestFormat = new PackedFormat<unknown>(
-  "request to the agent",
-  formatVersions.controlSocket.writes,
-);
-export const adminResponseFormat = new PackedFormat<unknown>(
-  "answer of the agent",
-  formatVersions.controlSocket.writes,
-);
+export const adminRequestFormat = new PackedFormat<unknown>("request to the agent", formatVersions.controlSocket);
+export const adminResponseFormat = new PackedFormat<unknown>("answer of the agent", formatVersions.controlSocket);
 export const adminSocketPath = (dataDirectory: string): string => dataPaths(dataDirectory).adminSocket;

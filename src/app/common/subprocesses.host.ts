@@ -1,7 +1,7 @@
 /** Manages a node's subprocesses, and provides `start` and `health` helpers for the components that own them. */
 import type { Node } from "#api/types/core.v1.ts";
 import type { NodeDialer } from "#cluster/reverse-tunnel/index.ts";
-import { raceTimeout } from "#lib/base/index.ts";
+import { clusterFormat, raceTimeout } from "#lib/base/index.ts";
 import type { ShutdownProgress } from "#node/kubelet/index.ts";
 import type { OfflineMode } from "#node/offline-mode/index.ts";
 import type { SubprocessStatus } from "../admin-socket/methods.ts";
@@ -77,6 +77,7 @@ export class Subprocesses {
   ): Subprocess<SubprocessMethods[Name]> {
     const subprocess = this.find(name) ?? this.#spawn(name, options);
     this.#latest.set(name, subprocess);
+    void sendClusterFormat(subprocess);
     this.#sendLinkState(subprocess);
     if (name === "ingress") this.#setEjectedNodes(this.#ejectedNodes);
     return subprocess;
@@ -116,6 +117,11 @@ export class Subprocesses {
   find<Name extends SubprocessName>(name: Name): Subprocess<SubprocessMethods[Name]> | undefined {
     const latest = this.#latest.get(name);
     return latest?.hasEnded === false ? (latest as Subprocess<SubprocessMethods[Name]>) : undefined;
+  }
+
+  /** Resolves once the running subprocesses write the same cluster format as this process. */
+  async followClusterFormat(): Promise<void> {
+    await Promise.all(Array.from(this.#latest.values(), sendClusterFormat));
   }
 
   list(): readonly SubprocessStatus[] {
@@ -170,6 +176,10 @@ export class Subprocesses {
 }
 
 type AnySubprocess = Subprocess<object>;
+
+/** The call fails only if the process exits, and its replacement receives the format on start. */
+const sendClusterFormat = (subprocess: AnySubprocess): Promise<void> =>
+  subprocess.call("useClusterFormat", clusterFormat()).catch(() => undefined);
 
 /**
  * Implements `start` for a component that owns a subprocess. `begin` starts the components inside it. The component

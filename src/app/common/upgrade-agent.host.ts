@@ -33,6 +33,7 @@ export const upgradeAgent = defineHostComponent({
           client,
           nodeName: config.nodeName,
           isServer: identity.cluster.role === "server",
+          dataFormat: () => identity.dataFormat,
           running: {
             version: `${kubunVersion} (${gitCommit})`,
             architecture,

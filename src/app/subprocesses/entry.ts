@@ -1,5 +1,6 @@
 /** Entry point of `agent part <name>`, a subprocess that runs components and serves calls from the agent. */
 import { openSync } from "node:fs";
+import { useClusterFormat } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { PR, signals } from "#lib/linux/index.ts";
 import { isSystemdShutdownRunning, processControl, setProcessName, systemCall } from "#lib/linux/io.ts";
@@ -83,6 +84,7 @@ function serve(scope: SubprocessName, config: NodeConfig, methodsFor: (runner: C
   const stop = (): Promise<void> => (outliving ??= outliveAgent(link, runner));
   const common: CommonSubprocessMethods = {
     ping: () => undefined,
+    useClusterFormat,
     setLinkState: (state) => cache.setState(state),
     lines: () => lines,
     status: () => runner.status(),

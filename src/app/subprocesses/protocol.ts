@@ -57,6 +57,7 @@ export type SubprocessName = keyof SubprocessMethods;
 /** Methods that every subprocess has. */
 export interface CommonSubprocessMethods {
   readonly ping: () => void;
+  readonly useClusterFormat: (format: number) => void;
   readonly setLinkState: (state: ConnectivityState) => Promise<void>;
   /** Returns the lines that the components printed during startup. */
   readonly lines: () => readonly Parameters<ComponentEnvironment["print"]>[];

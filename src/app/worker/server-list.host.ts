@@ -1,6 +1,6 @@
 /**
  * Keeps the server list up to date in the forwarders and in `node.json`. The same poll announces promotions,
- * upgrades and credential rotations.
+ * the cluster format, upgrades and credential rotations.
  */
 import { join } from "node:path";
 import { FailureTracker } from "#api/problems/index.ts";
@@ -9,7 +9,8 @@ import { handleServerListOffer, ServerListWatcher } from "#cluster/membership/in
 import { locateServer } from "#cluster/reverse-tunnel/index.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
-import { mergeServerAddresses, type ServerAddress } from "#store/cluster/index.ts";
+import { mergeServerAddresses, ownNodeFormats, type ServerAddress } from "#store/cluster/index.ts";
+import { adoptClusterFormat } from "../common/cluster-format.host.ts";
 import { createKubeletCredentialRenewer } from "../common/kubelet.host.ts";
 import { fetchNodeMembership } from "../common/membership.ts";
 import { endNode, nodeClient, nodeIdentity } from "../common/node.ts";
@@ -18,6 +19,7 @@ import { subprocesses } from "../common/subprocesses.host.ts";
 import { upgradeAgent } from "../common/upgrade-agent.host.ts";
 import { defineHostComponent, startedComponent, whileRunning } from "../components/component.ts";
 import { connectionTimingsOf } from "../config/network/connection-timings.ts";
+import { isOnProbation } from "../probation/probation-protocol.ts";
 import { apiPort, apiPortForPods } from "./api-port.host.ts";
 
 export const serverList = defineHostComponent({
@@ -71,6 +73,7 @@ export const serverList = defineHostComponent({
     const kubelet = createKubeletCredentialRenewer(config, subprocesses);
     const worker = { log, client, kubelet, nodeName: config.nodeName, directory: openPkiDirectory(paths.pki) };
     const rotationFailure = new FailureTracker(clock, "follow the credential rotation");
+    const formatFailure = new FailureTracker(clock, "switch to the cluster's format");
     let following: Promise<void> | undefined;
     const follower = new ServerListWatcher({
       world,
@@ -78,6 +81,12 @@ export const serverList = defineHostComponent({
       nodeName: config.nodeName,
       periodMs: connectionTimingsOf(config).listMs,
       onServers: (listed, clusterId) => use(asReached(listed), clusterId),
+      formats: () => ownNodeFormats({ isOnProbation }),
+      onClusterFormat(format) {
+        formatFailure
+          .track(adoptClusterFormat({ identity, subprocesses }, format))
+          .catch((error: unknown) => log.warn("failed to switch to the cluster's format, will retry", { error }));
+      },
       onUpgrade: () => upgrades.current()?.start(),
       onRotationNotice(notice) {
         following ??= rotationFailure
@@ -92,7 +101,8 @@ export const serverList = defineHostComponent({
       },
     });
     stack.defer(() => follower.stop());
-    return startedComponent({ follower, offer, use, rotationFailure }, stack);
+    return startedComponent({ follower, offer, use, rotationFailure, formatFailure }, stack);
   },
-  health: ({ follower, rotationFailure }) => follower.problem ?? rotationFailure.problem,
+  health: ({ follower, rotationFailure, formatFailure }) =>
+    follower.problem ?? rotationFailure.problem ?? formatFailure.problem,
 });

@@ -12,8 +12,11 @@ import {
   nodeRecordKey,
   type NodeRecord,
   onlyServerMessage,
+  parseNodeFormatsQuery,
+  readClusterFormat,
   readNodeRecord,
   readNodeRecords,
+  recordNodeFormats,
   putRemovedServerOp,
   RoleChangeError,
   serverAddresses,
@@ -28,15 +31,22 @@ import {
   timeout,
 } from "./cluster-api-request.ts";
 
-/** Workers poll this to keep their server list up to date. */
+/** Workers poll this to keep their server list up to date, and to report their formats. */
 export async function listServers(call: ClusterApiRequest): Promise<Response> {
   const records = await readNodeRecords(call.storage, true);
   const caller = records.find(({ name }) => name === callingNode(call));
+  if (caller?.role === "worker") {
+    // The worker needs the list even if there is no quorum for the write, and reports again in its next poll.
+    recordNodeFormats(call.storage, caller, parseNodeFormatsQuery(call.request.url.searchParams)).catch(
+      (error: unknown) => call.world.log.debug("failed to record a node's formats", { node: caller.name, error }),
+    );
+  }
   return Response.json({
     servers: serverAddresses(records, caller),
     role: caller?.role ?? "worker",
     clusterId: call.clusterId,
     isUpgrading: isUpgradeInProgress((await readUpgrade(call.storage, true)).upgrade),
+    clusterFormat: (await readClusterFormat(call.storage, true)).format,
     ...(await readRotationNotice(call.storage)),
   } satisfies ServerList);
 }

@@ -40,6 +40,7 @@ import { createToken, deleteToken, listTokens } from "./token-handlers.ts";
 import { openTunnel, relayToNode, acceptTunnelStream } from "./tunnel-handlers.ts";
 import {
   abortUpgrade,
+  finalizeUpgrade,
   handleUpgradeReport,
   serveUpgradeBinary,
   getUpgradeStatus,
@@ -80,6 +81,7 @@ const routes: Readonly<Record<string, RouteHandler<ClusterApiRequest>>> = {
   [`GET ${clusterApiPaths.upgrade}`]: getUpgradeStatus,
   [`POST ${clusterApiPaths.upgrade}`]: startUpgrade,
   [`DELETE ${clusterApiPaths.upgrade}`]: abortUpgrade,
+  [`POST ${clusterApiPaths.upgradeFinalize}`]: finalizeUpgrade,
   [`PUT ${clusterApiPaths.upgradeBinaries}/:sum`]: uploadBinary,
   [`GET ${clusterApiPaths.upgradeBinaries}/:sum`]: serveUpgradeBinary,
   [`POST ${clusterApiPaths.upgradeReports}`]: handleUpgradeReport,
@@ -106,7 +108,7 @@ export interface ClusterApiOptions extends Pick<
   readonly pki: ClusterPki;
   readonly clusterId: string;
   readonly settings: ClusterSettings;
-  /** This server's Kubernetes version. A joining node's version must be compatible with it. */
+  /** See `joinVersion`. */
   readonly version: string;
   readonly maxVoters: number;
   readonly nodeState: (name: string) => Promise<NodeState>;

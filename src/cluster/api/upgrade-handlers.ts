@@ -4,7 +4,8 @@ import { badRequest } from "#api/index.ts";
 import {
   type Binary,
   ChecksumError,
-  type Compatibility,
+  type ClusterFormatStatus,
+  finalizeClusterFormat,
   upgradeInstructionFor,
   sortByUpgradeOrder,
   isUpgradeInProgress,
@@ -13,7 +14,7 @@ import {
   nodeUpgradeReportSchema,
   type ObservedNode,
   observeNodes,
-  ownCompatibility,
+  observeClusterFormat,
   readUpgrade,
   replaceUpgrade,
   upgradeReportRange,
@@ -22,8 +23,14 @@ import {
   type UpgradeRequest,
 } from "#cluster/upgrade/index.ts";
 import type { BinaryStore } from "#cluster/upgrade/io.ts";
-import { equalJson, isJsonObject } from "#lib/base/index.ts";
-import { encodeRecord, nodePrefix, nodePrefixEnd } from "#store/cluster/index.ts";
+import { equalJson, type FormatTable, formatVersions, isJsonObject } from "#lib/base/index.ts";
+import {
+  encodeRecord,
+  nodePrefix,
+  nodePrefixEnd,
+  parseNodeFormatsQuery,
+  recordNodeFormats,
+} from "#store/cluster/index.ts";
 import {
   callingNode,
   type ClusterApiRequest,
@@ -39,7 +46,9 @@ export interface UpgradeStatus {
   /** In upgrade order. */
   readonly nodes: readonly ObservedNode[];
   /** Only in a dry run. The client checks the new binary against this, because its own version may differ. */
-  readonly server?: Compatibility;
+  readonly server?: { readonly formats: FormatTable };
+  /** Only in the response to a GET. Release 0.1.0 omits it. */
+  readonly clusterFormat?: ClusterFormatStatus;
 }
 
 const binaryBytesMax = 1024 ** 3;
@@ -49,7 +58,17 @@ const textLengthMax = 500;
 export async function getUpgradeStatus(call: ClusterApiRequest): Promise<Response> {
   const { upgrade } = await readUpgrade(call.storage);
   const nodes = await observe(call, isUpgradeInProgress(upgrade) ? upgrade : undefined);
-  return Response.json({ upgrade, nodes } satisfies UpgradeStatus);
+  const { status: clusterFormat } = await observeClusterFormat(call, nodes);
+  return Response.json({ upgrade, nodes, clusterFormat } satisfies UpgradeStatus);
+}
+
+/** Receives `{ format }`, so that the cluster switches only to the format that the administrator has confirmed. */
+export async function finalizeUpgrade(call: ClusterApiRequest): Promise<Response> {
+  const { format } = await readJson(call);
+  if (!isCount(format, Number.MAX_SAFE_INTEGER)) throw badRequest("format must be a number");
+  const refusal = await finalizeClusterFormat(call, format);
+  if (refusal !== undefined) throw conflict(`cannot switch to cluster format ${format}: ${refusal}`);
+  return Response.json({});
 }
 
 const observe = async (call: ClusterApiRequest, upgrade?: Upgrade) =>
@@ -64,10 +83,8 @@ export async function startUpgrade(call: ClusterApiRequest): Promise<Response> {
   if (isUpgradeInProgress(stored.upgrade)) throw conflict(inProgress);
   const nodes = await observe(call);
   checkNodes(nodes, wanted);
-  if (request.url.searchParams.has("dryRun")) {
-    const storedFormats = wanted.without.includes(call.nodeName) ? {} : binaries.storedFormats();
-    return Response.json({ nodes, server: { ...ownCompatibility, storedFormats } } satisfies UpgradeStatus);
-  }
+  if (request.url.searchParams.has("dryRun"))
+    return Response.json({ nodes, server: { formats: formatVersions } } satisfies UpgradeStatus);
 
   const missing = wanted.binaries.find((binary) => !binaries.isUploaded(binary));
   if (missing !== undefined) throw badRequest(`the binary ${missing.sha256} was not uploaded to this server`);
@@ -172,7 +189,9 @@ export async function handleUpgradeReport(call: ClusterApiRequest): Promise<Resp
   const { storage } = call;
   const name = callingNode(call);
   if (name === undefined) throw badRequest("only nodes report on an upgrade");
-  await findNodeRecord(call, name);
+  // Reported here too, so that the records are current by the time an upgrade or a downgrade ends.
+  const formats = parseNodeFormatsQuery(call.request.url.searchParams);
+  await recordNodeFormats(storage, await findNodeRecord(call, name), formats);
   const { report } = await readJson(call);
   const { upgrade } = await readUpgrade(storage);
   if (!isUpgradeInProgress(upgrade)) return Response.json({});

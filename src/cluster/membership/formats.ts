@@ -5,11 +5,11 @@ import { type JoinResponse, joinResponseSchema, type Promotion, promotionSchema 
 
 export const joinResponseFormat = new PackedFormat<JoinResponse>(
   "answer to a join request",
-  formatVersions.joinResponse.writes,
+  formatVersions.joinResponse,
   joinResponseSchema,
 );
 export const promotionFormat = new PackedFormat<Promotion>(
   "answer to a new server",
-  formatVersions.joinResponse.writes,
+  formatVersions.joinResponse,
   promotionSchema,
 );

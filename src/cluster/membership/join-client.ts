@@ -1,7 +1,15 @@
 /** Joins a cluster: sends the token to one of its nodes, and receives certificates and the cluster's settings. */
 import * as v from "valibot";
 import { withSuccessorCas, type JoinKeyPairs } from "#cluster/certificates/index.ts";
-import { type Clock, errorMessage, type IpFamily, joinHostPort, sleep, type World } from "#lib/base/index.ts";
+import {
+  type Clock,
+  clusterFormats,
+  errorMessage,
+  type IpFamily,
+  joinHostPort,
+  sleep,
+  type World,
+} from "#lib/base/index.ts";
 import { type Infer, readJsonResponse } from "#lib/base/schema/index.ts";
 import { fingerprintOf, splitPem } from "#lib/pki/index.ts";
 import {
@@ -33,7 +41,7 @@ export interface JoinOptions {
   readonly peer: { readonly address: string; readonly port: number };
   /** The token as printed by `agent token create`. */
   readonly token: string;
-  /** This node's Kubernetes version, which must be compatible with the cluster's. */
+  /** See `joinVersion`. */
   readonly version: string;
   readonly keys: JoinKeyPairs;
   /** Signs a text with each of the node's former keys, if it joins with an existing data directory. */
@@ -71,6 +79,7 @@ export async function joinCluster(options: JoinOptions): Promise<JoinResponse> {
   const request = {
     token: { id: token.id, secret: token.secret },
     version,
+    clusterFormatMax: clusterFormats.max,
     nowMs: clock.now(),
     node: options.describeNode(known.ipFamilies),
     keys,

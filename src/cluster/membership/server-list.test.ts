@@ -14,7 +14,14 @@ const unauthorized = () => statusResponse(401, "Unauthorized");
 
 function follow() {
   const world = createFakeWorld();
-  const callbacks = { onServers: mock(), onUpgrade: mock(), onRotationNotice: mock(), onPromoted: mock() };
+  const callbacks = {
+    formats: () => undefined,
+    onClusterFormat: mock(),
+    onServers: mock(),
+    onUpgrade: mock(),
+    onRotationNotice: mock(),
+    onPromoted: mock(),
+  };
   let respond: () => Response;
   const transport = async ({ method }: Request) =>
     method === "POST" ? new Response(promotionFormat.pack(promotion)) : respond();

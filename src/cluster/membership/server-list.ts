@@ -1,14 +1,16 @@
 /**
  * Polls a server for what a worker needs to know, since it has no replica of the store: the servers, its role,
- * upgrades and credential rotations.
+ * the cluster format, upgrades and credential rotations.
  */
 import type { Client } from "#api/client/index.ts";
 import { isReason } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
-import { type Cancel, repeat, type World } from "#lib/base/index.ts";
+import { type Cancel, clusterFormats, repeat, type World } from "#lib/base/index.ts";
 import { readJsonResponse } from "#lib/base/schema/index.ts";
 import {
   clusterApiPaths,
+  type NodeFormats,
+  nodeFormatsQuery,
   type Promotion,
   type RotationNotice,
   type ServerAddress,
@@ -25,6 +27,10 @@ export interface ServerListOptions {
   readonly client: Client;
   /** Called after every poll, even if the servers are unchanged. */
   readonly onServers: (servers: readonly ServerAddress[], clusterId: string) => void;
+  /** Returns what this node reports with each poll. */
+  readonly formats: () => NodeFormats | undefined;
+  /** Called after every poll. */
+  readonly onClusterFormat: (format: number) => void;
   readonly onUpgrade: () => void;
   /** Called after every poll. */
   readonly onRotationNotice: (notice: RotationNotice) => void;
@@ -55,10 +61,10 @@ export class ServerListWatcher {
   }
 
   async #ask(): Promise<void> {
-    const { client, nodeName, onServers, onUpgrade, onRotationNotice } = this.#options;
+    const { client, nodeName, formats, onServers, onClusterFormat, onUpgrade, onRotationNotice } = this.#options;
     try {
-      const response = await client.raw(clusterApiPaths.servers);
-      const { servers, role, isUpgrading, clusterId, ...notice } = await readJsonResponse(
+      const response = await client.raw(clusterApiPaths.servers + nodeFormatsQuery(formats()));
+      const { servers, role, isUpgrading, clusterId, clusterFormat, ...notice } = await readJsonResponse(
         serverListSchema,
         response,
         "the server",
@@ -70,6 +76,7 @@ export class ServerListWatcher {
         servers.filter(({ name }) => name !== nodeName),
         clusterId,
       );
+      onClusterFormat(clusterFormat ?? clusterFormats.min);
       if (isUpgrading) onUpgrade();
       onRotationNotice(notice);
       if (role === "server") await this.#becomeServer();

@@ -3,10 +3,9 @@ import { constants, existsSync, statSync } from "node:fs";
 import { appendFile, chmod, copyFile, open, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import * as v from "valibot";
-import { errorMessage, findFormatConflicts } from "#lib/base/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { makeDirectorySync, renameDurablySync, runProgram, syncFile } from "#lib/base/io.ts";
 import { decodeJson, dictionary, type Infer } from "#lib/base/schema/index.ts";
-import { ownCompatibility } from "./compatibility.ts";
 import { type Binary, ChecksumError } from "./records.ts";
 
 /** Chunk size, which stays below the request body limit. */
@@ -80,12 +79,12 @@ const binaryVersionSchema = v.object({
 });
 export type BinaryVersion = Infer<typeof binaryVersionSchema>;
 
-/** Runs the binary to get its version. Rejects with the reason if it cannot take over from the running one. */
-export async function inspectBinary(path: string, running = ownCompatibility): Promise<BinaryVersion> {
+/** Runs the binary to get its version. Rejects with the reason if it cannot take over data in this cluster format. */
+export async function inspectBinary(path: string, format: number): Promise<BinaryVersion> {
   const version = await askVersion(path).catch((error: unknown) => {
     throw new Error(`the new binary does not run here: ${errorMessage(error)}`, { cause: error });
   });
-  const incompatibility = versionIncompatibility(version, running);
+  const incompatibility = versionIncompatibility(version, format);
   if (incompatibility !== undefined) throw new Error(incompatibility);
   return version;
 }
@@ -96,19 +95,13 @@ async function askVersion(path: string): Promise<BinaryVersion> {
   return decodeJson(binaryVersionSchema, output, "its version");
 }
 
-export function versionIncompatibility(
-  { kubernetes, formats: next }: BinaryVersion,
-  running = ownCompatibility,
-): string | undefined {
-  const advice = "upgrade through the releases in between";
-  if (Math.abs(Number(kubernetes.split(".")[1]) - running.kubernetesMinor) > 1) {
-    return `Kubernetes ${kubernetes} is more than one minor version away; ${advice}`;
-  }
-  const conflicts = findFormatConflicts({ old: running.formats, next });
-  if (conflicts.length > 0) return `${conflicts.join(", and ")}; ${advice}`;
-  for (const [name, version] of Object.entries(running.storedFormats ?? {})) {
-    if (version > (next[name]?.readsMax ?? Infinity))
-      return `the new binary cannot read ${name} version ${version}, which a later release may have stored; to go back this far, restore a backup from before that release on new nodes`;
-  }
-  return undefined;
+/** The Kubernetes version does not matter, because every change that needs care has a new cluster format. */
+export function versionIncompatibility({ formats }: BinaryVersion, format: number): string | undefined {
+  const { readsMin = 0, readsMax = 0 } = formats["dataDirectory"] ?? {};
+  if (readsMin <= format && format <= readsMax) return undefined;
+  const advice =
+    format > readsMax
+      ? "to go back this far, restore a backup from before that format on new nodes"
+      : "use a release that supports it";
+  return `the new binary does not support cluster format ${format}; ${advice}`;
 }

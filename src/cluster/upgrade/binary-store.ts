@@ -10,7 +10,6 @@ import { removeTreeSync } from "#lib/linux/io.ts";
 import { readBinaryChunk, receivedBytes, receiveBinaryChunk } from "./binaries.ts";
 import type { Binary } from "./records.ts";
 import { uploadDirectory } from "./state.ts";
-import { readStoredFormats } from "./stored-formats.ts";
 
 export class BinaryStore {
   readonly #directory: string;
@@ -53,11 +52,6 @@ export class BinaryStore {
   async read(id: string, sha256: string, offset: number): Promise<Uint8Array<ArrayBuffer> | undefined> {
     const path = join(this.#directory, id, sha256);
     return existsSync(path) ? readBinaryChunk(path, offset) : undefined;
-  }
-
-  /** Returns the format versions that a binary must be able to read to run on this server. */
-  storedFormats(): Readonly<Record<string, number>> {
-    return readStoredFormats(this.#directory);
   }
 
   #uploadPath(sha256: string): string {

@@ -1,6 +1,6 @@
-export { type Compatibility, ownCompatibility } from "./compatibility.ts";
+export { type ClusterFormatStatus, finalizeClusterFormat, observeClusterFormat } from "./finalize.ts";
 export { type ObservedNode, observeNodes, readMembersWithDowntime } from "./nodes.ts";
-export { coordinateUpgrades, OnDemandTask, watchUpgrade } from "./on-demand.ts";
+export { coordinateUpgrades, OnDemandTask, watchRecord, watchUpgrade } from "./on-demand.ts";
 export { sortByUpgradeOrder, formatNodeNames, upgradeInstructionFor, rollBackUpgrade } from "./plan.ts";
 export {
   type Binary,

@@ -18,7 +18,19 @@ type WatchWorld = Pick<World, "clock" | "log">;
 const retryMs = 1_000;
 
 /** Calls `onInProgress` now and on each change of the record, whenever an upgrade is in progress. */
-export function watchUpgrade({ clock }: WatchWorld, storage: Storage, onInProgress: () => void): Cancel {
+export function watchUpgrade(world: WatchWorld, storage: Storage, onInProgress: () => void): Cancel {
+  const onChange = async (): Promise<void> => {
+    if (isUpgradeInProgress((await readUpgrade(storage, true)).upgrade)) onInProgress();
+  };
+  return watchRecord(world, storage, { key: upgradeStoreKey, onChange });
+}
+
+/** Calls `onChange` now and on each change of `key`, and again a little later if it rejects. */
+export function watchRecord(
+  { clock }: WatchWorld,
+  storage: Storage,
+  { key, onChange }: { readonly key: string; readonly onChange: () => Promise<void> },
+): Cancel {
   let watch: WatchHandle | undefined;
   let cancelRetry: Cancel | undefined;
   let isStopped = false;
@@ -26,11 +38,10 @@ export function watchUpgrade({ clock }: WatchWorld, storage: Storage, onInProgre
     cancelRetry?.();
     if (!isStopped) cancelRetry = clock.after(retryMs, open);
   };
-  const check = (): void =>
-    void readUpgrade(storage, true).then(({ upgrade }) => isUpgradeInProgress(upgrade) && onInProgress(), retry);
+  const check = (): void => void onChange().catch(retry);
   const open = (): void => {
     watch?.cancel();
-    watch = storage.watch({ key: upgradeStoreKey }, { onEvents: check, onClosed: retry });
+    watch = storage.watch({ key }, { onEvents: check, onClosed: retry });
     check();
   };
   open();

@@ -13,21 +13,20 @@ import { join } from "node:path";
 import { type Client, createClient } from "#api/client/index.ts";
 import { kubernetesRelease } from "#api/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { type Clock, type FormatTable, formatVersions } from "#lib/base/index.ts";
+import { type Clock, clusterFormats, type FormatTable, formatVersions } from "#lib/base/index.ts";
 import { sha256Hex } from "#lib/pki/index.ts";
 import { statusResponse } from "#test/support/status-response.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
 import { architectureOfFile, copyBinary } from "./binaries.ts";
 import type { UpgradeInstruction, NodeUpgradeReport } from "./records.ts";
 import { hasUpgradeState, readUpgradeState, type UpgradeState, writeUpgradeState } from "./state.ts";
-import { recordFormatChanges } from "./stored-formats.ts";
 import { type RunningBinary, UpgradeAgent, type UpgradeAgentOptions } from "./upgrade-agent.ts";
 
 /** Shell scripts stand in for binaries. */
 const printing = (output: string) => `#!/bin/sh\n[ "$*" = "version -o json" ] && echo '${output}'\n`;
 const release = (minor: number, formats: FormatTable = formatVersions) =>
   printing(JSON.stringify({ kubun: "2", kubernetes: `v1.${minor}.0`, commit: "", formats }, null, 1));
-const binaries = { old: "old binary", new: release(kubernetesRelease.minor + 1), arm: "arm64 binary" };
+const binaries = { old: "old binary", new: release(kubernetesRelease.minor + 5), arm: "arm64 binary" };
 const sha256 = { old: sha256Hex(binaries.old), new: sha256Hex(binaries.new) };
 const binaryOf = (text: string, architecture = "amd64") => ({
   architecture,
@@ -108,6 +107,7 @@ function createNode(side: "old" | "new" = "old", running: Partial<RunningBinary>
       paths,
       nodeName: "w1",
       isServer: false,
+      dataFormat: () => clusterFormats.min,
       client,
       servers: () => [serverWith(...Object.values(binaries))],
       failedSubprocess: () => undefined,
@@ -178,40 +178,25 @@ describe("preparing an upgrade", () => {
     expect((await run({}, { servers: () => [serverWith(binaries.new), ...empty] })).report).toEqual(prepared);
   });
 
-  test("a node refuses a binary that cannot read what an earlier binary has stored", async () => {
-    const { run, paths } = createNode();
-    const { writes } = formatVersions.history;
-    const newer = { ...formatVersions, history: { writes: writes + 1, readsMin: writes, readsMax: writes + 1 } };
-    const reader = { ...formatVersions, history: { ...newer.history, writes } };
-    recordFormatChanges(paths.upgrade, { old: newer, next: reader });
-    expect((await run({ action: "try" })).report).toMatchObject({
+  test("a node refuses a binary that does not support the format of its data directory", async () => {
+    const { run } = createNode();
+    const dataFormat = () => clusterFormats.max + 1;
+    expect((await run({ action: "try" }, { dataFormat })).report).toMatchObject({
       isPrepared: false,
-      problem: expect.stringContaining(`cannot read history version ${writes + 1}`),
+      problem: expect.stringContaining(`does not support cluster format ${dataFormat()}`),
     });
 
-    const text = release(kubernetesRelease.minor, reader);
-    const { report } = await run({ id: nextId, binaries: [binaryOf(text)] }, { servers: () => [serverWith(text)] });
+    const text = release(99, { dataDirectory: { ...formatVersions.dataDirectory, readsMax: dataFormat() } });
+    const options = { dataFormat, servers: () => [serverWith(text)] };
+    const { report } = await run({ id: nextId, binaries: [binaryOf(text)] }, options);
     expect(report).toEqual({ ...prepared, id: nextId });
   });
 
-  test("formats that leave no data behind do not block a later downgrade", async () => {
-    const { run, paths } = createNode();
-    const newer = { writes: 99, readsMin: 1, readsMax: 99 };
-    recordFormatChanges(paths.upgrade, { old: { upgradeState: newer, raftPeers: newer }, next: formatVersions });
-    expect((await run({})).report).toEqual(prepared);
-  });
-
-  const tooOld = kubernetesRelease.minor - 2;
   test.each<[string, Partial<RunningBinary>, string]>([
     ["there is no binary for its architecture, riscv64", { architecture: "riscv64" }, binaries.new],
     ["it runs from source, not from a compiled binary", { isCompiled: false }, binaries.new],
     ["the new binary does not run here: it is not kubun", {}, printing('usage: {"kubun":')],
     ["the new binary does not run here: its version", {}, printing('{"kubun":1}')],
-    [
-      `Kubernetes v1.${tooOld}.0 is more than one minor version away; upgrade through the releases in between`,
-      {},
-      release(tooOld),
-    ],
   ])("a node does not restart if %s", async (problem, running, text) => {
     const { run, paths } = createNode("old", running);
     const { events, report } = await run(

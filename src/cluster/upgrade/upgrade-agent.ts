@@ -4,13 +4,12 @@ import { link, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import * as v from "valibot";
 import type { Client } from "#api/client/index.ts";
-import { errorMessage, formatVersions, sleep, type World } from "#lib/base/index.ts";
+import { errorMessage, sleep, type World } from "#lib/base/index.ts";
 import { readJsonResponse } from "#lib/base/schema/index.ts";
 import { removeTreeDurablySync } from "#lib/linux/io.ts";
-import { clusterApiPaths } from "#store/cluster/index.ts";
+import { clusterApiPaths, nodeFormatsQuery, ownNodeFormats } from "#store/cluster/index.ts";
 import { removeDurablySync, renameDurablySync, syncDirectory } from "#lib/base/io.ts";
 import { copyBinary, inspectBinary, receivedBytes, receiveBinaryChunk, sha256OfFile } from "./binaries.ts";
-import { ownCompatibility } from "./compatibility.ts";
 import { planNodeUpgrade } from "./plan.ts";
 import {
   type Binary,
@@ -27,7 +26,6 @@ import {
   withUpgradeProblem,
   writeUpgradeState,
 } from "./state.ts";
-import { readStoredFormats, recordFormatChanges } from "./stored-formats.ts";
 
 /** A probation ends as `proven`, after which the binary is installed, or as `rejected`. */
 export type ProbationResult = "proven" | "rejected";
@@ -59,6 +57,8 @@ export interface UpgradeAgentOptions {
   readonly nodeName: string;
   /** Servers download the binaries for all architectures, and serve them to other nodes. */
   readonly isServer: boolean;
+  /** Returns the highest cluster format that the data directory may hold. */
+  readonly dataFormat: () => number;
   /** Acts as this node. */
   readonly client: Client;
   /** Returns a client for each other server. */
@@ -159,7 +159,8 @@ export class UpgradeAgent {
   async #fetchInstruction(): Promise<UpgradeInstruction | undefined> {
     const body = JSON.stringify({ report: this.#state && this.#report(this.#state) });
     const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(requestMsMax)]);
-    const response = await this.#options.client.raw(clusterApiPaths.upgradeReports, { method: "POST", body, signal });
+    const path = clusterApiPaths.upgradeReports + nodeFormatsQuery(ownNodeFormats(this.#options.running));
+    const response = await this.#options.client.raw(path, { method: "POST", body, signal });
     return (await readJsonResponse(v.object({ order: v.optional(upgradeInstructionSchema) }), response, "the server"))
       .order;
   }
@@ -199,9 +200,7 @@ export class UpgradeAgent {
       if (!(await this.#fetch(binary, join(this.#directory, id, binary.sha256)))) return false;
     }
     if (isCurrent) return true;
-    const running = { ...ownCompatibility, storedFormats: readStoredFormats(this.#directory) };
-    const { formats } = await inspectBinary(await this.#stage(state, "new"), running);
-    recordFormatChanges(this.#directory, { old: formatVersions, next: formats });
+    await inspectBinary(await this.#stage(state, "new"), this.#options.dataFormat());
     await this.#keepRunningBinary(state);
     return true;
   }

@@ -1,50 +1,47 @@
 /**
- * The version of every format that outlives a process or is exchanged between kubun binaries. docs/guides/upgrade.md
- * lists where each is used. `agent upgrade` compares this table with the new binary's.
- *
- * A new optional field needs no new version. Any other change takes two releases, because mixed versions run together
- * and upgrades can be rolled back. The first release learns to read the new version and raises `readsMax`. The second
- * starts to write it and raises `writes`. Compatibility starts with release 0.1.0 (decision 0168).
+ * The version of every format that outlives a process or is exchanged between kubun binaries. One number, the cluster
+ * format, selects the versions that all nodes write, and only `agent upgrade --finalize` raises it. CONTRIBUTING.md
+ * explains how to change a format, and docs/guides/upgrade.md lists where each is used.
  */
+
+/** The cluster formats that this binary supports. `min` never changes, so that every release can upgrade to this one. */
+export const clusterFormats: { readonly min: number; readonly max: number } = { min: 3, max: 3 };
+
+/** An entry such as `{ 3: 1, 5: 2 }` writes version 1 in cluster formats 3 and 4, and version 2 from format 5 on. */
 export const formatVersions = {
   // On disk.
-  dataDirectory: only(3),
-  raftLog: only(2),
-  history: only(1),
-  metricsHistory: only(1),
-  logArchive: only(1),
-  containerRecord: only(1),
-  imageRecord: only(1),
-  addressRecord: only(1),
-  cniAttachment: only(1),
-  offlineCache: only(1),
-  upgradeState: only(1),
-  revocationList: only(1),
-  backup: only(4),
+  dataDirectory: {
+    get writes(): number {
+      return clusterFormat();
+    },
+    readsMin: clusterFormats.min,
+    readsMax: clusterFormats.max,
+  },
+  raftLog: versioned({ 3: 2 }),
+  history: versioned({ 3: 1 }),
+  metricsHistory: versioned({ 3: 1 }),
+  logArchive: versioned({ 3: 1 }),
+  containerRecord: versioned({ 3: 1 }),
+  imageRecord: versioned({ 3: 1 }),
+  addressRecord: versioned({ 3: 1 }),
+  cniAttachment: versioned({ 3: 1 }),
+  offlineCache: versioned({ 3: 1 }),
+  upgradeState: versioned({ 3: 1 }),
+  revocationList: versioned({ 3: 1 }),
+  backup: versioned({ 3: 4 }),
   // In the store.
-  clusterRecord: only(1),
-  keyRing: only(2),
+  clusterRecord: versioned({ 3: 1 }),
+  keyRing: versioned({ 3: 2 }),
   // On the wire.
-  raftPeers: only(3),
-  clusterApi: only(1),
-  joinResponse: only(2),
-  controlSocket: only(1),
-  volumeTransfer: only(1),
+  raftPeers: versioned({ 3: 3 }),
+  clusterApi: versioned({ 3: 1 }),
+  joinResponse: versioned({ 3: 2 }),
+  controlSocket: versioned({ 3: 1 }),
+  volumeTransfer: versioned({ 3: 1 }),
 } as const satisfies FormatTable;
 
-/** No data in these formats remains once an upgrade has finished. */
-const transientFormats: readonly string[] = [
-  "upgradeState",
-  "raftPeers",
-  "clusterApi",
-  "joinResponse",
-  "controlSocket",
-  "volumeTransfer",
-] satisfies (keyof typeof formatVersions)[];
-
-export const isTransientFormat = (name: string): boolean => transientFormats.includes(name);
-
 export interface FormatVersions {
+  /** Follows the cluster format, so read it at each write. */
   readonly writes: number;
   readonly readsMin: number;
   readonly readsMax: number;
@@ -52,8 +49,42 @@ export interface FormatVersions {
 
 export type FormatTable = Readonly<Record<string, FormatVersions>>;
 
-function only<const Version extends number>(version: Version) {
-  return { writes: version, readsMin: version, readsMax: version };
+function versioned(byClusterFormat: Readonly<Record<number, number>>): FormatVersions {
+  const steps = Object.entries(byClusterFormat);
+  return {
+    get writes(): number {
+      return steps.findLast(([format]) => hasClusterFormat(Number(format)))![1];
+    },
+    readsMin: steps[0]![1],
+    readsMax: steps.at(-1)![1],
+  };
+}
+
+let cell: Int32Array = Int32Array.of(clusterFormats.min);
+
+/**
+ * Returns the cluster format that this process writes. Outside a running node, as in `agent version`, that is the lowest
+ * one, which every release reads. Nodes learn of a new format some seconds apart, so a reader must accept every version.
+ */
+export const clusterFormat = (): number => cell[0]!;
+
+/** Reports whether this process may write what `format` has introduced, such as a new annotation or record layout. */
+export const hasClusterFormat = (format: number): boolean => clusterFormat() >= format;
+
+/** Makes all threads of this process write `format`. The node must have recorded it in `node.json` before. */
+export function useClusterFormat(format: number = clusterFormats.min): void {
+  cell[0] = format;
+}
+
+/** Returns the memory that holds the cluster format. A new thread passes it to `followClusterFormat`. */
+export function shareClusterFormat(): Int32Array {
+  if (!(cell.buffer instanceof SharedArrayBuffer))
+    cell = new Int32Array(new SharedArrayBuffer(4)).fill(clusterFormat());
+  return cell;
+}
+
+export function followClusterFormat(shared: Int32Array): void {
+  cell = shared;
 }
 
 export class UnreadableFormatError extends Error {
@@ -75,22 +106,4 @@ export function checkFormat(format: keyof typeof formatVersions, what: string, v
   throw new UnreadableFormatError(
     `${what} was written by ${writer} version of kubun (format ${version}; this version reads ${readable}); use that version`,
   );
-}
-
-/** Returns a message for each format that one binary writes in a version that the other cannot read. */
-export function findFormatConflicts({
-  old,
-  next,
-}: {
-  readonly old: FormatTable;
-  readonly next: FormatTable;
-}): string[] {
-  const reads = (reader: FormatVersions, { writes }: FormatVersions): boolean =>
-    reader.readsMin <= writes && writes <= reader.readsMax;
-  return Object.entries(old).flatMap(([name, before]) => {
-    const after = next[name];
-    if (after === undefined) return [];
-    if (!reads(after, before)) return [`the new binary cannot read ${name} version ${before.writes}`];
-    return reads(before, after) ? [] : [`the running binary cannot read ${name} version ${after.writes}`];
-  });
 }

@@ -3,11 +3,15 @@ export type { Diagnosis } from "./diagnosis.ts";
 export { errorMessage, errorMessageWithCauses } from "./error-message.ts";
 export { mulberry32 } from "./fake-world.ts";
 export {
-  findFormatConflicts,
+  checkFormat,
+  clusterFormat,
+  clusterFormats,
   formatVersions,
   type FormatTable,
-  isTransientFormat,
+  type FormatVersions,
+  hasClusterFormat,
   UnreadableFormatError,
+  useClusterFormat,
 } from "./formats.ts";
 export { quietWorld } from "./quiet-world.ts";
 export { randomId } from "./random-id.ts";

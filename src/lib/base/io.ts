@@ -2,6 +2,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { followClusterFormat, shareClusterFormat } from "./formats.ts";
 import { IdleGcPolicy, idleGcIntervalMs } from "./os/idle-gc.ts";
 import { escapeControls } from "./encoding/escape-controls.ts";
 import { createTextLogger, type LogLevel } from "./text-logger.ts";
@@ -68,11 +69,18 @@ export function createSystemWorld(options: { readonly level: LogLevel }): World 
 
 /**
  * Starts a worker thread. `entry` is the repository path of its entry file, which must be listed in
- * scripts/release/compile.ts because the compiled binary embeds these files under its own root.
+ * scripts/release/compile.ts because the compiled binary embeds these files under its own root. The entry file must call
+ * `initializeThread`.
  */
 export function startThread(entry: `src/${string}.ts`): Worker {
   const isCompiled = Bun.main.startsWith(compiledRoot);
-  return new Worker(isCompiled ? compiledRoot + entry : new URL(`../../../${entry}`, import.meta.url));
+  const url = isCompiled ? compiledRoot + entry : new URL(`../../../${entry}`, import.meta.url);
+  return new Worker(url, { workerData: shareClusterFormat() } as WorkerOptions);
+}
+
+/** Makes a thread from `startThread` write the same cluster format as the rest of its process. */
+export function initializeThread(): void {
+  followClusterFormat(process.getBuiltinModule("node:worker_threads").workerData as Int32Array);
 }
 
 /** Returns a function that reports the fraction of one core that this process has used since the previous call. */

@@ -4,6 +4,7 @@
  * cluster, the same machine or the administrator. Untrusted clients send JSON.
  */
 import { Packr } from "msgpackr/pack";
+import type { FormatVersions } from "#lib/base/index.ts";
 import { type Schema, validate } from "#lib/base/schema/index.ts";
 
 /** The bytes are in a different format or version. */
@@ -19,30 +20,32 @@ const packr = new Packr({ useRecords: true, copyBuffers: true, structuredClone: 
 
 export class PackedFormat<T> {
   readonly #name: string;
-  readonly #version: number;
+  readonly #versions: FormatVersions;
   readonly #validate: (value: unknown) => T;
 
   /**
    * @param name the format's name, used in error messages
-   * @param version must be raised for any change that older binaries cannot read
+   * @param versions an entry of `formatVersions`, or the only version
    * @param schema required unless this binary wrote the bytes itself
    */
-  constructor(name: string, version: number, schema?: Schema<T>) {
+  constructor(name: string, versions: FormatVersions | number, schema?: Schema<T>) {
     this.#name = name;
-    this.#version = version;
+    this.#versions =
+      typeof versions === "number" ? { writes: versions, readsMin: versions, readsMax: versions } : versions;
     this.#validate = (value) => (schema ? validate(schema, value, `this ${name}`) : value) as T;
   }
 
   pack(value: T): Uint8Array<ArrayBuffer> {
-    return new Uint8Array(packr.pack([this.#name, this.#version, value]));
+    return new Uint8Array(packr.pack([this.#name, this.#versions.writes, value]));
   }
 
   /** Throws PackError for another name or version, and SchemaError for an invalid value. */
   unpack(bytes: Uint8Array): T {
     const [name, version, value] = this.#read(bytes);
     if (name !== this.#name) throw new PackError(`this is not a valid ${this.#name}`);
-    if (version === this.#version) return this.#validate(value);
-    throw new PackError(`this ${name} has version ${String(version)}; this binary reads version ${this.#version}`);
+    const { readsMin, readsMax } = this.#versions;
+    if (typeof version === "number" && readsMin <= version && version <= readsMax) return this.#validate(value);
+    throw new PackError(`this ${name} has version ${String(version)}; this binary reads version ${readsMax}`);
   }
 
   #read(bytes: Uint8Array): readonly unknown[] {

@@ -1,5 +1,5 @@
 /** Both ends of a channel to a worker thread. */
-import { startThread } from "#lib/base/io.ts";
+import { initializeThread, startThread } from "#lib/base/io.ts";
 import { RpcChannel, type RpcFunctions } from "./index.ts";
 
 declare const self: Worker;
@@ -49,6 +49,7 @@ export function openThread<Remote extends RpcFunctions<Remote>>({
 
 /** Call in a worker thread to serve calls from its parent. */
 export function serveThread<Local extends RpcFunctions<Local>>(functions: Local): void {
+  initializeThread();
   const channel = new RpcChannel({ post: (message) => self.postMessage(message), functions });
   self.addEventListener("message", ({ data }) => channel.receive(data));
 }

@@ -5,7 +5,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { formatVersions, Semaphore } from "#lib/base/index.ts";
+import { checkFormat, formatVersions, Semaphore } from "#lib/base/index.ts";
 import { removeDurablySync, replaceFile, replaceFileSync } from "#lib/base/io.ts";
 import { removeTreeDurablySync } from "#lib/linux/io.ts";
 
@@ -13,7 +13,6 @@ const cacheFileBytesMax = 64 * 1024 * 1024;
 
 const nonceBytes = 12;
 const keyPattern = /^[0-9a-f]{64}$/;
-const version = formatVersions.offlineCache.writes;
 
 export interface CacheFile {
   readonly owner: string;
@@ -42,7 +41,7 @@ export class CacheDirectory {
       const bytes = await readFile(path);
       try {
         const cipher = cipherOf(file, bytes.subarray(0, 1 + nonceBytes));
-        if (bytes[0] !== version) throw new Error(`its format is ${bytes[0]}`);
+        checkFormat("offlineCache", path, bytes[0]);
         return new Uint8Array(await crypto.subtle.decrypt(cipher, await this.#key(), bytes.subarray(1 + nonceBytes)));
       } catch (cause) {
         throw new Error(`${path} is damaged, or belongs to another node, cluster or version`, { cause });
@@ -56,7 +55,10 @@ export class CacheDirectory {
       const path = join(this.#path, file.name);
       try {
         if (content.length > cacheFileBytesMax) throw new Error(`${path} would be too large`);
-        const head = Uint8Array.of(version, ...crypto.getRandomValues(new Uint8Array(nonceBytes)));
+        const head = Uint8Array.of(
+          formatVersions.offlineCache.writes,
+          ...crypto.getRandomValues(new Uint8Array(nonceBytes)),
+        );
         const sealed = await crypto.subtle.encrypt(cipherOf(file, head), await this.#key(), new Uint8Array(content));
         await replaceFile(path, [head, new Uint8Array(sealed)]);
       } catch (error) {

@@ -47,7 +47,7 @@ const snapshotHeaderSchema = v.object({
 });
 type SnapshotHeader = Infer<typeof snapshotHeaderSchema>;
 
-const headFormat = new PackedFormat<SnapshotHeader>("kubun backup", formatVersions.backup.writes, snapshotHeaderSchema);
+const headFormat = new PackedFormat<SnapshotHeader>("kubun backup", formatVersions.backup, snapshotHeaderSchema);
 
 export async function planClusterSnapshot(options: {
   readonly storage: Storage & Partial<LeaseReader>;

@@ -34,6 +34,7 @@ export {
   failureProofPayload,
   joinResponseSchema,
   joinRequestSchema,
+  joinVersion,
   joinProofPayload,
   membershipRequestSchema,
   membershipResponseSchema,
@@ -83,7 +84,7 @@ export {
 } from "./records.ts";
 export { onlyServerMessage } from "./role-change-plan.ts";
 export { RoleChangeError, RoleChanger } from "./role-changer.ts";
-export type { RemovedMember, NodeRecord, WorkerKeys } from "./records.ts";
+export type { RemovedMember, NodeFormats, NodeRecord, WorkerKeys } from "./records.ts";
 export {
   findPreRestoreNodes,
   planRestoredNodes,
@@ -119,3 +120,13 @@ export {
   rotationReportSchema,
 } from "./credential-rotation.ts";
 export { credentialExposureKeyRange, readCredentialExposures, putExposureOp, putRemovedServerOp } from "./exposures.ts";
+export {
+  clusterFormatKey,
+  lowestNodeFormats,
+  nodeFormatsQuery,
+  ownNodeFormats,
+  parseNodeFormatsQuery,
+  putClusterFormatOp,
+  readClusterFormat,
+  recordNodeFormats,
+} from "./cluster-format.ts";

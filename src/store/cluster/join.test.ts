@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { putRecord, readRecord, serverRecord, workerRecord } from "#test/support/node-records.ts";
+import { putClusterFormatOp } from "./cluster-format.ts";
 import { ApiAddressLease } from "./api-address.ts";
 import { JoinRejection, JoinService, type JoinOptions, serverAddresses } from "./join.ts";
 import { type JoinRequest, type MembershipRequest, membershipProofPayload, rejoinProofPayload } from "./protocol.ts";
@@ -300,6 +301,21 @@ describe("joining", () => {
     expect(await refusal(service.join({ ...request("a"), version: "v1.35.9" }))).toContain("use the same version");
     const late = { ...request("a"), nowMs: world.clock.now() - 3_600_000 };
     expect(await refusal(service.join(late))).toContain("the clocks differ by 3600 s");
+  });
+
+  test("a binary must support the cluster's format, even if the switch happens during the join", async () => {
+    const raise = () => storage.txn({ compare: [], success: [putClusterFormatOp(4)], failure: [] });
+    const { service, request, storage } = await setUp({ nodeState: () => raise().then(() => "absent" as const) });
+    expect(await refusal(service.join(request("old")))).toStartWith(
+      "BadRequest: the cluster has format 4, and this node's binary supports none above 3;",
+    );
+    expect((await storage.range({ key: "/kubun/nodes/old" })).kvs).toEqual([]);
+  });
+
+  test("a joining node learns the cluster's format, not the highest that it supports", async () => {
+    const { service, request, storage } = await setUp();
+    await storage.txn({ compare: [], success: [putClusterFormatOp(4)], failure: [] });
+    expect((await service.join({ ...request("new"), clusterFormatMax: 5 })).clusterFormat).toBe(4);
   });
 
   test("a worker token cannot take the name of an existing Node that has no member record", async () => {

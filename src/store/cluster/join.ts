@@ -2,9 +2,10 @@
  * Handles join requests: validates the token, assigns the server or worker role, and issues certificates. The node
  * record is written before the response is sent, and a node that missed the response can retry.
  */
-import { ipFamilyOf, isLoopbackIp, randomId, type World } from "#lib/base/index.ts";
+import { clusterFormats, ipFamilyOf, isLoopbackIp, randomId, type World } from "#lib/base/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { readApiAddress } from "./api-address.ts";
+import { readClusterFormat } from "./cluster-format.ts";
 import { readCredentialRotation } from "./credential-rotation.ts";
 import { deleteRemovedServerOp, putRemovedServerOp } from "./exposures.ts";
 import {
@@ -126,6 +127,7 @@ export class JoinService {
       files,
       observedAddress,
       awaitsPeering,
+      clusterFormat: (await readClusterFormat(this.#options.storage)).format,
     };
   }
 
@@ -246,6 +248,8 @@ export class JoinService {
     const { node, keys, formerProofs: proofs = [] } = request;
     for (let tries = 1; ; tries++) {
       const { user, modRevision, ...token } = await this.#checkToken(request);
+      const { format, unchanged: formatUnchanged } = await readClusterFormat(storage);
+      refuseOlderBinary(request, format);
       const { kvs, revision } = await storage.range({ key: nodePrefix, rangeEnd: nodePrefixEnd });
       const records = kvs.map((kv) => decodeRecord(nodeRecordSchema, kv));
       const previous = records.find((each) => each.name === node.name);
@@ -271,6 +275,7 @@ export class JoinService {
         compare: [
           { key: nodePrefix, rangeEnd: nodePrefixEnd, target: "modRevision", result: "<", value: revision + 1 },
           { key: tokenKey(token.id), target: "modRevision", result: "=", value: modRevision },
+          formatUnchanged,
         ],
         success: [
           { type: "put", key: nodeRecordKey(node.name), value: encodeRecord(record) },
@@ -323,6 +328,14 @@ export class JoinService {
     const { kvs } = await this.#options.storage.range({ key: nodePrefix, rangeEnd: nodePrefixEnd });
     return kvs.map((kv) => decodeRecord(nodeRecordSchema, kv));
   }
+}
+
+function refuseOlderBinary({ clusterFormatMax = clusterFormats.min }: JoinRequest, format: number): void {
+  if (format <= clusterFormatMax) return;
+  throw new JoinRejection(
+    "BadRequest",
+    `the cluster has format ${format}, and this node's binary supports none above ${clusterFormatMax}; join with the binary that the servers run`,
+  );
 }
 
 function nameInUse(name: string): JoinRejection {

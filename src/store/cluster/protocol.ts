@@ -43,6 +43,8 @@ export const clusterApiPaths = {
   snapshotSchedule: "/kubun/v1/snapshots/schedule",
   /** Administrators show, start and abort an upgrade with GET, POST and DELETE. */
   upgrade: "/kubun/v1/upgrade",
+  /** Administrators POST the cluster format to switch to. */
+  upgradeFinalize: "/kubun/v1/upgrade/finalize",
   /** Administrators PUT /<sha256>, and nodes GET it. */
   upgradeBinaries: "/kubun/v1/upgrade/binaries",
   /** Nodes POST their own reports. */
@@ -83,10 +85,18 @@ const shortText = v.pipe(v.string(), v.maxLength(300));
  */
 const proofsSchema = v.pipe(v.array(shortText), v.maxLength(2));
 
+/**
+ * Every binary joins with the Kubernetes version of release 0.1.0, whose servers admit no other minor version. The
+ * cluster format alone decides which binaries work together.
+ */
+export const joinVersion = "v1.37.2";
+
 export const joinRequestSchema = v.object({
   token: v.object({ id: shortText, secret: shortText }),
-  /** Version of the joining binary. Its Kubernetes minor version must match the cluster's. */
+  /** See `joinVersion`. */
   version: shortText,
+  /** The highest cluster format that the joining binary supports. Absent means the lowest. */
+  clusterFormatMax: v.optional(v.pipe(v.number(), v.integer())),
   nowMs: v.number(),
   node: v.object({
     name: v.pipe(shortText, v.regex(/^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$/)),
@@ -230,6 +240,8 @@ export const joinResponseSchema = v.object({
   observedAddress: v.optional(v.string()),
   /** Set if the node will be promoted to server once connectivity with all servers is verified in both directions. */
   awaitsPeering: v.optional(v.literal(true)),
+  /** Absent means the lowest. */
+  clusterFormat: v.optional(v.number()),
 });
 export type JoinResponse = Infer<typeof joinResponseSchema>;
 
@@ -246,6 +258,8 @@ export const serverListSchema = v.object({
   role: tokenRoleSchema,
   /** Whether an upgrade is in progress, in which case the node should fetch its upgrade instructions. */
   isUpgrading: v.optional(v.boolean()),
+  /** Absent means the lowest. */
+  clusterFormat: v.optional(v.number()),
   ...rotationNoticeSchema.entries,
   clusterId: v.string(),
 });

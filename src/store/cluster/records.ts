@@ -13,6 +13,14 @@ export type WorkerCertificate = (typeof workerCertificates)[number];
 export const workerKeysSchema = v.object(v.entriesFromList(workerCertificates, v.string()));
 export type WorkerKeys = Infer<typeof workerKeysSchema>;
 
+const nodeFormatsSchema = v.object({
+  /** The cluster format that the node has recorded in its data directory, and writes. */
+  writes: v.number(),
+  /** The highest cluster format that its installed binary supports. */
+  max: v.number(),
+});
+export type NodeFormats = Infer<typeof nodeFormatsSchema>;
+
 export const nodeRecordSchema = v.object({
   name: v.string(),
   /** A `server` holds a replica and serves the API. */
@@ -57,6 +65,8 @@ export const nodeRecordSchema = v.object({
   storeFailure: v.optional(v.string()),
   /** The recent automatic replacements of the server's replica, oldest first. */
   replacements: v.optional(v.array(v.object({ formerMemberId: v.number(), timeMs: v.number() }))),
+  /** Absent for `lowestNodeFormats`. Each report replaces it, so a downgrade to a binary that reports none removes it. */
+  formats: v.optional(nodeFormatsSchema),
 });
 export type NodeRecord = Infer<typeof nodeRecordSchema>;
 

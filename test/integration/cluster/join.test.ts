@@ -294,6 +294,7 @@ describe("a joining node", () => {
     const { join, ask, call, token } = cluster;
     const { files, ...answer } = await join();
     expect(answer).toEqual({
+      clusterFormat: 3,
       role: "worker",
       clusterId: "cluster-1",
       memberId: 0,

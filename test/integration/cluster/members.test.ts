@@ -114,6 +114,7 @@ describe("members", () => {
       servers: [{ name: "m1", address: "192.0.2.1", port: 6443 }],
       clusterId: "cluster-1",
       isUpgrading: false,
+      clusterFormat: 3,
     };
     for (const [name, role] of Object.entries({ m1: "server", w1: "worker", unknown: "worker" })) {
       expect((await call("GET", "servers", undefined, nodeUser(name))).body).toEqual({ ...list, role });

@@ -5,19 +5,17 @@ import type { NodeSystemInfo } from "#api/types/core.v1.ts";
 import {
   coordinateUpgrades,
   OnDemandTask,
-  ownCompatibility,
   readUpgrade,
   upgradeReportRange,
   type Upgrade,
   watchUpgrade,
 } from "#cluster/upgrade/index.ts";
-import { versionIncompatibility } from "#cluster/upgrade/binaries.ts";
 import { BinaryStore } from "#cluster/upgrade/io.ts";
 import { upgradeStoreKey } from "#cluster/upgrade/records.ts";
-import { recordFormatChanges } from "#cluster/upgrade/stored-formats.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { formatVersions } from "#lib/base/index.ts";
 import { sha256Hex } from "#lib/pki/index.ts";
-import { putNodeRecord } from "#store/cluster/index.ts";
+import { putNodeRecord, readClusterFormat, readNodeRecord } from "#store/cluster/index.ts";
 import { until } from "../../support/eventually.ts";
 import { electLeader, putRecord, readRecord, serverRecord, workerRecord } from "../../support/node-records.ts";
 import { testDirectory } from "../../support/test-directory.ts";
@@ -119,17 +117,6 @@ describe("starting an upgrade", () => {
     expect(await stored()).toBeUndefined();
   });
 
-  test("a dry run predicts that stored data blocks a second downgrade", async () => {
-    const { call, directory } = await setUp();
-    const { formats, kubernetesMinor } = ownCompatibility;
-    recordFormatChanges(directory, { old: { history: { writes: 99, readsMin: 1, readsMax: 99 } }, next: formats });
-    const older = { kubun: "", commit: "", kubernetes: `v1.${kubernetesMinor}.0`, formats };
-    const refusal = async (without: string[]) =>
-      versionIncompatibility(older, (await call("POST", "upgrade?dryRun=All", { ...request, without })).body.server);
-    expect(await refusal([])).toContain("cannot read history version 99");
-    expect(await refusal(["m1"])).toBeUndefined();
-  });
-
   test("requires a binary for every node that is not skipped, and a healthy cluster", async () => {
     const { call, addWorker, stored } = await setUp();
     const check = (change: object) => call("POST", "upgrade?dryRun=All", { ...request, ...change });
@@ -144,7 +131,7 @@ describe("starting an upgrade", () => {
     const binaries = [binary, { architecture: "arm64", sha256: otherSha256, sizeBytes: 2 ** 30 }];
     const { body } = await check({ binaries, without: ["down"] });
     expect(body.nodes).toHaveLength(3);
-    expect(body.server).toEqual({ ...ownCompatibility, storedFormats: {} });
+    expect(body.server).toEqual(JSON.parse(JSON.stringify({ formats: formatVersions })));
     expect(await stored()).toBeUndefined();
   });
 
@@ -184,6 +171,7 @@ test("the status lists the nodes in upgrade order, with their health and current
   const worker = { role: "worker", architecture: "amd64", version: "v1" };
   expect((await call("GET", "upgrade")).body).toEqual({
     upgrade: begun,
+    clusterFormat: { current: 3, available: 3, pending: [] },
     nodes: [
       { name: "m2", role: "server" },
       { name: "m3", role: "server", unhealthyReason: "is behind the leader" },
@@ -220,6 +208,92 @@ test("aborting rolls back the latest state of the upgrade, once", async () => {
     aborted,
   );
   expect(await stored()).toEqual(aborted);
+});
+
+describe("the switch to a new cluster format", () => {
+  const refused = "409 cannot switch to cluster format 4: ";
+  const advice = '; start and upgrade every node, or remove it with "agent member remove"';
+
+  /** The server m1 and the worker w1 run a binary that supports format 4. */
+  async function setUpSwitch() {
+    const cluster = await setUp();
+    const { storage, call, addWorker } = cluster;
+    const poll = async (name: string, formats?: string) => {
+      const { body } = await call("GET", formats ? `servers?formats=${formats}` : "servers", undefined, nodeUser(name));
+      await cluster.world.settle();
+      return body;
+    };
+    await putNodeRecord(storage, { ...serverRecord(1), formats: { writes: 3, max: 4 } });
+    await addWorker("w1");
+    await poll("w1", "3-4");
+    return {
+      ...cluster,
+      poll,
+      status: async () => (await call("GET", "upgrade")).body.clusterFormat,
+      finalize: async (format: unknown = 4) => {
+        const response = await call("POST", "upgrade/finalize", { format });
+        return response.code === 200 ? "done" : formatErrorResponse(response);
+      },
+      format: async () => (await readClusterFormat(storage)).format,
+    };
+  }
+
+  test("is stored once, reaches the workers, and is pending until each node has reported it", async () => {
+    const { status, finalize, poll, storage } = await setUpSwitch();
+    expect(await status()).toEqual({ current: 3, available: 4, pending: [] });
+    expect(await finalize()).toBe("done");
+    const { revision } = storage;
+    expect([await finalize(), (await poll("w1", "3-4")).clusterFormat, storage.revision]).toEqual([
+      "done",
+      4,
+      revision,
+    ]);
+    expect(await status()).toEqual({ current: 4, available: 4, pending: ["m1", "w1"] });
+    await poll("w1", "4-4");
+    expect((await status()).pending).toEqual(["m1"]);
+  });
+
+  test("goes only to the format that the administrator has confirmed", async () => {
+    const { finalize, format } = await setUpSwitch();
+    expect(await finalize(5)).toEndWith("the servers support format 4; run the command again");
+    expect(await finalize("4")).toBe("400 format must be a number");
+    expect([await finalize(2), await format()]).toEqual(["done", 3]);
+  });
+
+  test("is not offered because of a worker's claim", async () => {
+    const { poll, status } = await setUpSwitch();
+    await poll("w1", "3-99");
+    expect(await status()).toEqual({ current: 3, available: 4, pending: [] });
+  });
+
+  test("is refused with the nodes that are older or down", async () => {
+    const { finalize, addWorker, poll, format } = await setUpSwitch();
+    await addWorker("down", "amd64", "False");
+    await poll("down", "3-4");
+    expect(await finalize()).toBe(`${refused}the binary on down is unknown while it is down${advice}`);
+    await addWorker("old");
+    expect(await finalize()).toStartWith(`${refused}the binary on old does not support it, and the binary on down`);
+    expect(await format()).toBe(3);
+  });
+
+  test("forgets a node's support as soon as a downgraded binary polls or reports on an upgrade", async () => {
+    const { finalize, poll, report, storage } = await setUpSwitch();
+    await poll("w1");
+    await report(undefined, "m1");
+    expect((await readNodeRecord(storage, "m1"))?.formats).toBeUndefined();
+    await putNodeRecord(storage, { ...serverRecord(1), formats: { writes: 3, max: 4 } });
+    expect(await finalize()).toBe(`${refused}the binary on w1 does not support it${advice}`);
+  });
+
+  test("loses against an upgrade that starts, or an older node that joins, at the same time", async () => {
+    const { finalize, beforeNextWrite, store, addWorker, format } = await setUpSwitch();
+    beforeNextWrite(store);
+    expect(await finalize()).toStartWith(`${refused}an upgrade is in progress`);
+    await store({ phase: "succeeded" });
+    beforeNextWrite(() => addWorker("late"));
+    expect(await finalize()).toBe(`${refused}the binary on late does not support it${advice}`);
+    expect(await format()).toBe(3);
+  });
 });
 
 describe("binaries", () => {

@@ -56,7 +56,7 @@ const at = (phase: string, more = {}) => ({
 });
 const ready = {
   [status]: { nodes },
-  "POST /kubun/v1/upgrade": { server: "m1" },
+  "POST /kubun/v1/upgrade": { server: { formats: { dataDirectory: { writes: 7 } } } },
   readRelease: { binaries: [binary("a")] },
   readBinaryChunk: "bytes",
 };
@@ -136,4 +136,20 @@ transcript("--abort succeeds unless the rollback fails", async () => {
   await run("upgrade --abort --dry-run", { [status]: at("upgrading") });
   for (const end of [at("rolledBack", { cause: "aborted" }), at("failed"), at("failed", { cause: "m2 is down" })])
     await run("upgrade --abort", { [status]: inTurn(at("upgrading"), end) });
+});
+
+transcript("--finalize asks, waits for every node, and says why it cannot switch or has nothing to raise", async () => {
+  hurryGlobalClock();
+  const format = (current: number, more = {}) => ({
+    ...at("succeeded"),
+    clusterFormat: { current, available: 4, pending: [], ...more },
+  });
+  const blocked = format(3, { refusal: "w2 is down" });
+  const switching = format(4, { pending: ["w1"] });
+  reply({ "POST /kubun/v1/upgrade/finalize": {} });
+  await runEach("upgrade", ["--status", "--finalize", "--finalize --dry-run -o json"], { [status]: format(3) });
+  await runEach("upgrade", ["--status --no-wait", "--finalize --yes"], { [status]: blocked });
+  await run("upgrade --finalize --yes", { [status]: inTurn(format(3), switching, format(4)) });
+  await run("upgrade --finalize --yes --no-wait", { [status]: format(3) });
+  for (const each of [switching, format(4), { nodes }]) await run("upgrade --finalize", { [status]: each });
 });

@@ -11,6 +11,8 @@ import * as v from "valibot";
 
 const nodeFileClusterSchema = v.object({
   clusterId: v.string(),
+  /** The cluster format that this node writes. Absent means the lowest. */
+  format: v.optional(v.number()),
   role: tokenRoleSchema,
   /** The server's Raft member ID. 0 for workers and with an external etcd. */
   memberId: v.number(),
@@ -42,7 +44,10 @@ const nodeFileClusterSchema = v.object({
 export type NodeFileCluster = Infer<typeof nodeFileClusterSchema>;
 
 export const nodeFileSchema = v.object({
-  /** Format version of this file, and of every file in the data directory that has no version of its own. */
+  /**
+   * The highest cluster format that this node has written, which a binary must support to use the data directory. It
+   * exceeds `cluster.format` after the node has joined a cluster with a lower one.
+   */
   format: v.number(),
   nodeName: v.string(),
   podCidr: v.string(),

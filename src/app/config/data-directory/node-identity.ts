@@ -1,5 +1,5 @@
 /** The `node.json` of a running node. Every change is persisted before its method returns. */
-import { type Cancel, equalJson } from "#lib/base/index.ts";
+import { type Cancel, checkFormat, clusterFormats, equalJson } from "#lib/base/index.ts";
 import type { NodeFile, NodeFileCluster } from "./node-file.ts";
 
 export class NodeIdentity {
@@ -24,6 +24,24 @@ export class NodeIdentity {
 
   get cluster(): NodeFileCluster {
     return this.#file.cluster;
+  }
+
+  /** The highest cluster format that the data directory may hold. */
+  get dataFormat(): number {
+    return this.#file.format;
+  }
+
+  /**
+   * Records the cluster's format, which the node may write once this returns.
+   *
+   * @throws UnreadableFormatError if this binary does not support it
+   */
+  setClusterFormat(format: number): void {
+    if (format === (this.cluster.format ?? clusterFormats.min)) return;
+    checkFormat("dataDirectory", "the cluster's data", format);
+    const next = { ...this.#file, format: Math.max(this.dataFormat, format), cluster: { ...this.cluster, format } };
+    this.#write(next);
+    this.#file = next;
   }
 
   /** Undefined until the pod network has been set up once. */

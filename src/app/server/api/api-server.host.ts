@@ -8,6 +8,7 @@ import { splitHostPort } from "#lib/base/index.ts";
 import { join } from "node:path";
 import { embeddedAssetPath } from "#lib/base/io.ts";
 import { openWebAssets, type ServeWebAssets } from "#lib/web-assets/io.ts";
+import { joinVersion } from "#store/cluster/index.ts";
 import { tryConnect } from "../../checks/try-connect.ts";
 import type { ComponentEnvironment, DependencyValues } from "../../components/component.ts";
 import { defineHostFunction } from "../../components/on-host.ts";
@@ -15,7 +16,7 @@ import { readKeyFileText } from "../../config/data-directory/key-file.ts";
 import { apiEndpointsOf } from "../../config/data-directory/kubeconfig.ts";
 import { readNodeFile } from "../../config/data-directory/node-file.ts";
 import { serviceAccountIssuer } from "../../config/user-files/access-config.ts";
-import { kubernetesVersion, versionInfo } from "../../config/version.ts";
+import { versionInfo } from "../../config/version.ts";
 import { frontProxyTls, kubeletClientTls, serviceAccountKeys } from "../certificates/tls-options.ts";
 import { nodeMetrics } from "../metrics/metrics.host.ts";
 import { scheduleMetrics } from "../snapshots/snapshot-schedule.ts";
@@ -50,7 +51,7 @@ export const apiServerHostOptions = defineHostFunction(
           client: localClient(api, { user: systemAdminUser, userAgent: "agent" }),
           clusterId: identity.cluster.clusterId,
           settings: identity.cluster.settings,
-          version: kubernetesVersion,
+          version: joinVersion,
           maxVoters: config.maxVoters,
           nodeName: config.nodeName,
           nodes,

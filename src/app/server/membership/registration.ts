@@ -1,9 +1,10 @@
 /** Writes this server's node record. */
 import { isLoopbackIp, joinHostPort } from "#lib/base/index.ts";
-import { registerServer } from "#store/cluster/index.ts";
+import { ownNodeFormats, registerServer } from "#store/cluster/index.ts";
 import { nodeIdentity, podNetwork } from "../../common/node.ts";
 import { defineComponent, completedOneShot } from "../../components/component.ts";
 import { servesEtcd } from "../../preflight/preflight.ts";
+import { isOnProbation } from "../../probation/probation-protocol.ts";
 import { apiListeners } from "../api/api-listeners.host.ts";
 import { certificates } from "../certificates/certificates.host.ts";
 import { store } from "../store/store.ts";
@@ -31,6 +32,7 @@ export const registration = defineComponent({
       zone: config.labels["topology.kubernetes.io/zone"] ?? "",
       isEligible: true,
       nodeKey: publicNodeKey(certificates),
+      formats: ownNodeFormats({ isOnProbation }),
     });
     return completedOneShot;
   },

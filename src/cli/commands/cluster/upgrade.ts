@@ -5,9 +5,14 @@ import { join } from "node:path";
 import type { Client } from "#api/client/index.ts";
 import { architecture, releaseMetadata as ownRelease } from "#app/index.ts";
 import type { UpgradeStatus } from "#cluster/api/index.ts";
-import { isUpgradeInProgress, type Upgrade } from "#cluster/upgrade/index.ts";
+import {
+  type ClusterFormatStatus,
+  formatNodeNames,
+  isUpgradeInProgress,
+  type Upgrade,
+} from "#cluster/upgrade/index.ts";
 import { inspectBinary, binaryChunkBytes, readBinaryChunk } from "#cluster/upgrade/io.ts";
-import { errorMessage } from "#lib/base/index.ts";
+import { clusterFormats, errorMessage } from "#lib/base/index.ts";
 import { parseDuration } from "../../arguments/duration.ts";
 import { type LocalBinary, readRelease } from "../../arguments/release.ts";
 import { openSession } from "../../connection/session.ts";
@@ -33,11 +38,13 @@ const syntax = defineCommand(
   .option("--no-wait", "return as soon as the upgrade has started")
   .option("--status", "follow the upgrade in progress, or show the last one")
   .option("--abort", "roll back the upgrade in progress")
+  .option("--finalize", "switch to the newest cluster format; older binaries cannot be used afterwards")
   .connected()
   .examples(
     "sudo agent upgrade dist/release --dry-run",
     "sudo agent upgrade https://example.com/kubun/0.2.0",
     "sudo agent upgrade --status",
+    "sudo agent upgrade --finalize",
   );
 
 type Options = OptionsOf<typeof syntax>;
@@ -53,13 +60,16 @@ interface Command {
 }
 
 async function planUpgrade(io: Io, release: string | undefined, options: Options): Promise<Plan> {
-  if ([release, options.status, options.abort].filter(Boolean).length !== 1) {
-    throw new UsageError("specify a release, as in agent upgrade dist/release, or pass --status or --abort");
+  if ([release, options.status, options.abort, options.finalize].filter(Boolean).length !== 1) {
+    throw new UsageError(
+      "specify a release, as in agent upgrade dist/release, or pass --status, --abort or --finalize",
+    );
   }
   const { client } = await openSession(io, options);
   const command = { io, client, options };
   const status = await readStatus(client);
   if (release !== undefined) return planStart(command, release, status);
+  if (options.finalize) return planFinalize(command, status);
   return options.abort ? planAbort(command, status) : planStatus(command, status);
 }
 
@@ -131,18 +141,75 @@ function planAbort(command: Command, status: UpgradeStatus): Plan {
   };
 }
 
+function planFinalize(command: Command, { clusterFormat = firstReleaseFormat }: UpgradeStatus): Plan {
+  const { current, available, refusal } = clusterFormat;
+  if (refusal !== undefined) throw new UsageError(`cannot switch to cluster format ${available}: ${refusal}`);
+  const isRaised = available > current;
+  const text = isRaised
+    ? `This raises the cluster format from ${current} to ${available}. No node restarts.\n` +
+      `It cannot be undone: binaries without format ${available} can no longer run in this cluster, or restore its new snapshots.\n`
+    : `There is nothing to raise: the servers support no cluster format above ${current}.\n`;
+  return {
+    interaction: isRaised ? "confirm" : "announce",
+    describe: () => ({ text, data: { clusterFormat } }),
+    async apply(print) {
+      const body = JSON.stringify({ format: available });
+      if (isRaised) await command.client.raw(`${upgradePath}/finalize`, { method: "POST", body });
+      if (!command.options.wait) return print({ text: `The cluster has format ${available}.\n`, data: {} });
+      const reached = await withProgress(command.io, "switching", (progress) => followSwitch(command, progress));
+      print({ text: `All nodes write cluster format ${reached.current}.\n`, data: { clusterFormat: reached } });
+    },
+  };
+}
+
+/** Stands in for the status of a server of release 0.1.0, which has no switch. */
+const firstReleaseFormat: ClusterFormatStatus = {
+  current: clusterFormats.min,
+  available: clusterFormats.min,
+  pending: [],
+};
+
+/** A remote worker learns of the switch in one poll, and reports in the next. */
+const switchMsMax = 90_000;
+
+/** Waits until every node has recorded the cluster format. */
+async function followSwitch({ client }: Command, { update }: Progress): Promise<ClusterFormatStatus> {
+  for (const startedAt = performance.now(); ; await Bun.sleep(250)) {
+    const { clusterFormat = firstReleaseFormat } = await readStatus(client);
+    if (clusterFormat.pending.length === 0) return clusterFormat;
+    const names = formatNodeNames(clusterFormat.pending.map((name) => ({ name })));
+    if (performance.now() - startedAt > switchMsMax) {
+      throw new UsageError(
+        `the cluster has format ${clusterFormat.current}, but ${names} did not confirm it; check "agent status", and run this command again`,
+      );
+    }
+    update(`waiting for ${names}`);
+  }
+}
+
+/** Returns a line if the cluster format can be raised. */
+function formatSwitchHint({ clusterFormat = firstReleaseFormat }: UpgradeStatus): string {
+  const { current, available, refusal } = clusterFormat;
+  if (available === current) return "";
+  const head = `The cluster has format ${current}, and format ${available} is available`;
+  return refusal === undefined
+    ? `${head}. Once you no longer need to downgrade, run "agent upgrade --finalize".\n`
+    : `${head}, but ${refusal}.\n`;
+}
+
 function planStatus(command: Command, status: UpgradeStatus): Plan {
   const { upgrade } = status;
   const last = upgrade
     ? `${upgrade.user} started the last upgrade at ${upgrade.started}.`
     : "This cluster was never upgraded.";
-  const report = { text: `${formatNodes(status)}${last}\n`, data: status };
+  const text = `${formatNodes(status)}${last}\n`;
+  const report = { text: text + formatSwitchHint(status), data: status };
   return {
     interaction: "quiet",
     describe: () => report,
     async apply(print) {
       if (upgrade === undefined || !command.options.wait) return print(report);
-      command.io.out(report.text);
+      command.io.out(text);
       return awaitUpgrade(command, print);
     },
   };
@@ -154,9 +221,11 @@ async function awaitUpgrade({ io, client, options }: Command, print: PrintReport
     print({ text: 'The upgrade continues in the background; follow it with "agent upgrade --status".\n', data: {} });
     return 0;
   }
-  const upgrade = await withProgress(io, "upgrading", (progress) => follow(io, client, progress));
+  const status = await withProgress(io, "upgrading", (progress) => follow(io, client, progress));
+  const { upgrade, clusterFormat } = status;
   const { phase, cause, message } = upgrade;
-  print({ text: phase === "succeeded" ? `The upgrade is complete: ${message}.\n` : "", data: { upgrade } });
+  const text = phase === "succeeded" ? `The upgrade is complete: ${message}.\n` : "";
+  print({ text: text + formatSwitchHint(status), data: { upgrade, ...(clusterFormat && { clusterFormat }) } });
   if (phase !== "succeeded")
     io.error(`The upgrade ${phase === "failed" ? "has failed" : "was rolled back"}: ${message}.\n`);
   if (cause !== undefined) io.error(`The cause: ${cause}\n`);
@@ -174,7 +243,8 @@ async function readStatus(client: Client): Promise<UpgradeStatus> {
 async function describeBinary(binary: LocalBinary, server: UpgradeStatus["server"]): Promise<string> {
   const file = `${binary.architecture}, ${Math.round(binary.sizeBytes / 1e6)} MB, SHA-256 ${binary.sha256}`;
   if (binary.architecture !== architecture) return `New binary: ${file}`;
-  const version = await inspectBinary(binary.path, server).catch((error: unknown) => {
+  const format = server?.formats["dataDirectory"]?.writes ?? clusterFormats.min;
+  const version = await inspectBinary(binary.path, format).catch((error: unknown) => {
     // The temporary directory may be mounted noexec.
     if (((error as Error).cause as NodeJS.ErrnoException | undefined)?.code === "EACCES") return undefined;
     throw error;
@@ -204,10 +274,14 @@ async function upload(client: Client, { path, sha256, sizeBytes }: LocalBinary, 
 const silenceMsMax = 180_000;
 
 /**
- * Prints each step, and returns the upgrade once it has finished. Tolerates errors, because the server that it polls
+ * Prints each step, and returns the status once the upgrade has finished. Tolerates errors, because the server that it polls
  * also restarts during the upgrade.
  */
-async function follow(io: Io, client: Client, { out, update }: Progress): Promise<Upgrade> {
+async function follow(
+  io: Io,
+  client: Client,
+  { out, update }: Progress,
+): Promise<UpgradeStatus & { readonly upgrade: Upgrade }> {
   const startedAt = performance.now();
   let answeredAt = startedAt;
   let shown = "";
@@ -215,7 +289,7 @@ async function follow(io: Io, client: Client, { out, update }: Progress): Promis
     try {
       const status = await readStatus(client);
       const present = status.upgrade!;
-      if (!isUpgradeInProgress(status.upgrade)) return present;
+      if (!isUpgradeInProgress(status.upgrade)) return { ...status, upgrade: present };
       answeredAt = performance.now();
       const side = present.phase === "rollingBack" ? "old" : "new";
       const done = status.nodes.filter(({ report }) => report?.runningBinary === side && !report.onProbation).length;

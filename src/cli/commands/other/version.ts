@@ -21,9 +21,17 @@ async function printVersion(io: Io, options: Options): Promise<void> {
   const data = { kubun: kubunVersion, kubernetes: kubernetesVersion, commit: gitCommit, bun: Bun.version };
   if (options.output !== undefined) {
     const { formatData } = await import("../../output/format.ts");
-    io.out(formatData({ ...data, architecture, formats: formatVersions }, options.output));
+    const kubernetes = upgradableVersion(kubernetesVersion);
+    io.out(formatData({ ...data, kubernetes, architecture, formats: formatVersions }, options.output));
     return;
   }
   const lines = Object.entries(data).map(([key, value]) => `${`${key}:`.padEnd(12)} ${value}\n`);
   io.out(lines.join(""));
 }
+
+/**
+ * Release 0.1.0, of Kubernetes 1.37, refuses a binary if the text between the first two dots is a number above 38. From
+ * then on, the JSON output omits the patch version, as in `v1.39+kubun.0.4.0`, so that the release can still upgrade.
+ */
+const upgradableVersion = (version: string): string =>
+  Number(version.split(".")[1]) > 38 ? version.replace(/\.\d+\+/, "+") : version;

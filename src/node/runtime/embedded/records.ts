@@ -14,7 +14,7 @@ export type {
   SandboxRecord,
 } from "./record-schemas.ts";
 
-export const recordVersion = formatVersions.containerRecord.writes;
+export const recordVersion = (): number => formatVersions.containerRecord.writes;
 
 export const createdState: ContainerState = {
   state: "created",

@@ -6,7 +6,7 @@
  * change therefore costs a few dozen bytes, and the oldest versions can be pruned without rewriting the rest.
  */
 import { Database } from "bun:sqlite";
-import { formatVersions, Retention } from "#lib/base/index.ts";
+import { checkFormat, formatVersions, Retention } from "#lib/base/index.ts";
 import type {
   TimestampedRevision,
   HistoryKeyValue,
@@ -37,7 +37,6 @@ export type ResolvedRevision =
   /** `oldest` is the first readable moment after the requested one. */
   | { readonly type: "tooOld" | "gap"; readonly oldest: TimestampedRevision | undefined };
 
-const format = formatVersions.history.writes;
 /** Maximum length of a delta chain, after which a version is stored in full. */
 const stepsMax = 32;
 /** Keys pruned per `maintain` step. */
@@ -89,8 +88,8 @@ export class HistoryArchive {
   #sweptKey: number | undefined = 0;
 
   /**
-   * `path` may be `:memory:`. A file from another cluster or in another format is emptied. Throws if the file is
-   * corrupt.
+   * `path` may be `:memory:`. A file from another cluster is emptied. Throws if the file is corrupt, or has a format
+   * that this binary cannot read, in which case it is left as it is.
    */
   constructor(path: string, cluster: string, limits: ArchiveLimits) {
     this.#cluster = cluster;
@@ -98,7 +97,7 @@ export class HistoryArchive {
     this.#retention = new Retention({ monotonicMs: () => performance.now() }, limits.ageMsMax);
     this.#db = new Database(path);
     try {
-      this.#prepare();
+      this.#prepare(path);
     } catch (error) {
       // An open handle would keep the file locked.
       this.#db.close();
@@ -106,15 +105,17 @@ export class HistoryArchive {
     }
   }
 
-  #prepare(): void {
+  #prepare(path: string): void {
     // Otherwise SQLite memory-maps a file, and the kernel kills the process when the disk is full.
     this.#db.run("PRAGMA locking_mode = EXCLUSIVE");
+    const version = this.#number("PRAGMA user_version");
+    if (version !== 0) checkFormat("history", path, version);
     this.#db.run("PRAGMA auto_vacuum = INCREMENTAL");
     this.#db.run("PRAGMA journal_mode = WAL");
     // Only checkpoints are synced. Transactions lost in a power failure are reread from the store.
     this.#db.run("PRAGMA synchronous = NORMAL");
     this.#db.run("PRAGMA wal_autocheckpoint = 4000");
-    if (this.#number("PRAGMA user_version") === 0) this.#begin();
+    if (version === 0) this.#begin();
     else if (!this.#isOwn(this.#cluster)) this.clear();
     this.#db.run("CREATE TEMP TABLE listed (key INTEGER PRIMARY KEY)");
   }
@@ -393,7 +394,6 @@ export class HistoryArchive {
   // --- A new file
 
   #isOwn(cluster: string): boolean {
-    if (this.#number("PRAGMA user_version") !== format) return false;
     return this.#db.query<{ cluster: string }, []>("SELECT cluster FROM owner").get()?.cluster === cluster;
   }
 
@@ -401,7 +401,7 @@ export class HistoryArchive {
     this.#db.transaction(() => {
       this.#db.run(schema);
       this.#db.query("INSERT INTO owner VALUES (?)").run(this.#cluster);
-      this.#db.run(`PRAGMA user_version = ${format}`);
+      this.#db.run(`PRAGMA user_version = ${formatVersions.history.writes}`);
     })();
   }
 }

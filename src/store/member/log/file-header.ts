@@ -8,8 +8,6 @@ import type { Frame } from "./frame.ts";
 import { CorruptionError } from "./identity.ts";
 import type { MemberIdentity } from "./identity.ts";
 
-export const formatVersion = formatVersions.raftLog.writes;
-
 export interface FileHeader extends MemberIdentity {
   readonly type: "log" | "snapshot";
   /** Random initial value for the checksums of the other frames. */
@@ -19,7 +17,7 @@ export interface FileHeader extends MemberIdentity {
 const headerFrame = { seed: 0, sequence: 0 };
 
 export function writeFileHeader(writer: ByteWriter, header: FileHeader): void {
-  const text = JSON.stringify({ format: formatVersion, ...header });
+  const text = JSON.stringify({ format: formatVersions.raftLog.writes, ...header });
   writeFrame(writer, headerFrame, (payload) => payload.raw(new TextEncoder().encode(`${text}\n`)));
 }
 
@@ -35,11 +33,12 @@ export function readFileHeader(
   const frame = readFrame(bytes, 0, headerFrame);
   if (frame === undefined) throw new CorruptionError(`${path}: its header cannot be read`);
   const header = parse(frame.payload);
-  if (header.format !== formatVersion) {
+  const { readsMin, readsMax } = formatVersions.raftLog;
+  if (!(readsMin <= header.format && header.format <= readsMax)) {
     // Not a CorruptionError, because the file must not be replaced.
-    const writer = header.format > formatVersion ? "a newer" : "an older";
+    const writer = header.format > readsMax ? "a newer" : "an older";
     throw new FormatError(
-      `${path} has format ${header.format}; this version reads ${formatVersion}. Use ${writer} version.`,
+      `${path} has format ${header.format}; this version reads ${readsMax}. Use ${writer} version.`,
     );
   }
   if (header.type !== type) throw new CorruptionError(`${path} is a ${header.type}, not a ${type}`);

@@ -52,7 +52,7 @@ export interface PeerConnectionOptions {
  * Peers with a newer protocol version are accepted, because they know this version and can decide whether they support
  * it.
  */
-const protocolVersion = formatVersions.raftPeers.writes;
+const protocolVersion = (): number => formatVersions.raftPeers.writes;
 const purposes: readonly PeerPurpose[] = ["messages", "snapshot"];
 /** Shorter than the kernel's delays between connection retries. */
 const connectTimeoutMs = 2_000;
@@ -267,7 +267,7 @@ export class PeerConnection {
   // --- Frames
 
   #greet(): void {
-    this.#output.frames.push("hello", Uint8Array.of(protocolVersion, purposes.indexOf(this.#purpose)));
+    this.#output.frames.push("hello", Uint8Array.of(protocolVersion(), purposes.indexOf(this.#purpose)));
     this.#writer.flush();
   }
 

@@ -1,7 +1,13 @@
 /** Entry point of the consensus thread, which owns the log and peer connections. Started by consensus-thread.ts. */
 import { writeSync } from "node:fs";
 import { EventLoopLag } from "#lib/metrics/index.ts";
-import { collectGarbageWhenIdle, createSystemWorld, createTextLogger, systemClock } from "#lib/base/io.ts";
+import {
+  collectGarbageWhenIdle,
+  createSystemWorld,
+  createTextLogger,
+  initializeThread,
+  systemClock,
+} from "#lib/base/io.ts";
 import type { ThreadSetup, ThreadSetupResponse } from "./consensus-thread.ts";
 import { createFileDisk } from "../log/file-disk.ts";
 import { FsyncDurations } from "../log/fsync-durations.ts";
@@ -12,6 +18,8 @@ import { ThreadServer } from "./thread-server.ts";
 import { createPeerTransport } from "../peers/tls-peers.ts";
 
 declare const self: Worker;
+
+initializeThread();
 
 const answer = (message: ThreadSetupResponse): void => self.postMessage(message);
 

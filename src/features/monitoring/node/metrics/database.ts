@@ -6,12 +6,12 @@ import { Database } from "bun:sqlite";
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
-import { type Clock, formatVersions, Retention } from "#lib/base/index.ts";
+import { checkFormat, type Clock, formatVersions, Retention } from "#lib/base/index.ts";
 import { renameDurablySync } from "#lib/base/io.ts";
 import { type MeasurementQuery, type MeasurementRow, resolutions } from "../../api/measurement.ts";
 import { limitCardinality, RowBuilder } from "./rows.ts";
 
-const schema = `
+const schema = (): string => `
   BEGIN;
   CREATE TABLE intervals (stepMs INTEGER, startMs INTEGER, namespaceUid TEXT, objects BLOB);
   CREATE UNIQUE INDEX by_time ON intervals (stepMs, startMs, namespaceUid);
@@ -123,14 +123,13 @@ export class MetricsDatabase {
     const db = (this.#db = new Database(this.path));
     // Without exclusive locking, SQLite memory-maps a file, and the kernel kills the process when the disk is full.
     db.run("PRAGMA locking_mode = EXCLUSIVE");
+    const version = pragma(db, "user_version");
+    if (version !== 0) checkFormat("metricsHistory", this.path, version);
     db.run("PRAGMA journal_mode = WAL");
     db.run("PRAGMA synchronous = NORMAL");
     db.run("PRAGMA wal_autocheckpoint = 256");
     db.run("PRAGMA cache_size = 64");
-    const version = pragma(db, "user_version");
-    const { readsMin, readsMax } = formatVersions.metricsHistory;
-    if (version === 0) db.run(schema);
-    else if (version < readsMin || version > readsMax) throw new DamagedHistoryError(`its format is ${version}`);
+    if (version === 0) db.run(schema());
     return db;
   }
 }

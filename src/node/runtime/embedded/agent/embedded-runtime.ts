@@ -336,7 +336,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
       const mounted = [...config.mounts, ...(config.imageMounts ?? [])].map((mount) => mount.containerPath);
       const volumes = volumeMountsOf(host, image, { mounted, directory: join(own, "volumes") });
       const record: ContainerRecord = {
-        version: recordVersion,
+        version: recordVersion(),
         id,
         sandboxId,
         createdAtMs: this.#world.clock.now(),

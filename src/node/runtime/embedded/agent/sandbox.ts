@@ -343,5 +343,5 @@ function writeResolvConf(path: string, dns: DnsConfig): void {
 }
 
 export function newSandboxRecord(made: Pick<SandboxRecord, "id" | "createdAtMs" | "config" | "hostId">): SandboxRecord {
-  return { version: recordVersion, ...made, ready: false, stopped: false, ips: [] };
+  return { version: recordVersion(), ...made, ready: false, stopped: false, ips: [] };
 }

@@ -49,7 +49,7 @@ const schema = `
 
 const metadataFormat = new PackedFormat<readonly [TreeEntry, TreeEntryDetails]>(
   "metadata of a directory",
-  formatVersions.volumeTransfer.writes,
+  formatVersions.volumeTransfer,
 );
 const AT_SYMLINK_NOFOLLOW = 0x100;
 const nsPerSecond = 1_000_000_000n;

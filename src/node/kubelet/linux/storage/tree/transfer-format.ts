@@ -46,12 +46,12 @@ export type TransferMessage = Infer<typeof transferMessageSchema>;
 
 export const transferRequestFormat = new PackedFormat<TransferRequest>(
   "request for a volume",
-  formatVersions.volumeTransfer.writes,
+  formatVersions.volumeTransfer,
   transferRequestSchema,
 );
 const messageFormat = new PackedFormat<TransferMessage>(
   "part of a volume",
-  formatVersions.volumeTransfer.writes,
+  formatVersions.volumeTransfer,
   transferMessageSchema,
 );
 
