@@ -136,3 +136,10 @@ test("a process writes a new cluster format only once it is told to", () => {
   useClusterFormat();
   expect(switched).toEqual([true, true, 4]);
 });
+
+test("a node that follows a cluster back to a lower format remembers what its data directory may hold", () => {
+  const written: unknown[] = [];
+  const file = { format: 9, cluster: { format: 9 } } as NodeFile;
+  new NodeIdentity((next) => written.push(next), file, { isFirstStart: false }).setClusterFormat(3);
+  expect(written).toEqual([{ format: 9, cluster: { format: 3 } }]);
+});
