@@ -302,6 +302,7 @@ const appDirectories: readonly string[] = [
   "scrub",
   "admin-socket",
   "preflight",
+  "conversion",
   "checks",
   "subprocesses",
   "common",

@@ -4,6 +4,7 @@
  */
 import { addressWatch } from "#app/common/address-watch.host.ts";
 import { cloneCheck } from "#app/common/clone-check.host.ts";
+import { conversionCleanup } from "#app/common/conversion-cleanup.host.ts";
 import { conntrack } from "#app/common/conntrack.host.ts";
 import { dataDirectory } from "#app/common/data-directory.host.ts";
 import { disabledFeatures } from "#app/common/disabled-features.ts";
@@ -47,6 +48,7 @@ import { componentMetrics } from "#app/server/metrics/component-metrics.ts";
 import { withoutQuorum, withQuorum } from "#app/server/offline-start.ts";
 import { snapshotSchedule } from "#app/server/snapshots/snapshot-schedule.ts";
 import { snapshotWatch } from "#app/server/snapshots/snapshot-watch.host.ts";
+import { objectConversion, recordConversion } from "#app/server/store/conversion.host.ts";
 import { disk } from "#app/server/store/disk.host.ts";
 import { encryption } from "#app/server/store/encryption.host.ts";
 import { etcdApi } from "#app/server/store/etcd-api.host.ts";
@@ -82,6 +84,7 @@ export const serverComponents: ComponentList = [
   withoutQuorum,
   storeRepair,
   store,
+  recordConversion,
   storeScrub,
   disk,
   quorum,
@@ -89,6 +92,7 @@ export const serverComponents: ComponentList = [
   history,
   snapshotWatch,
   encryption,
+  objectConversion,
   keyRepair,
   auditLog,
   accessSettings,
@@ -130,6 +134,7 @@ export const serverComponents: ComponentList = [
   dataDirectory,
   scrub,
   healthReport,
+  conversionCleanup,
   upgradeAgent,
   upgradeWatch,
   firstObjects,

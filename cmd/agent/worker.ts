@@ -4,6 +4,7 @@
  */
 import { addressWatch } from "#app/common/address-watch.host.ts";
 import { cloneCheck } from "#app/common/clone-check.host.ts";
+import { conversionCleanup } from "#app/common/conversion-cleanup.host.ts";
 import { conntrack } from "#app/common/conntrack.host.ts";
 import { dataDirectory } from "#app/common/data-directory.host.ts";
 import { disabledFeatures } from "#app/common/disabled-features.ts";
@@ -26,6 +27,7 @@ import { adminSocket } from "#app/worker/admin-socket.host.ts";
 import { apiPort, apiPortForPods } from "#app/worker/api-port.host.ts";
 import { certificateRenewal, certificates } from "#app/worker/certificates.host.ts";
 import { workerPodNetwork } from "#app/worker/pod-network.ts";
+import { convertedServers } from "#app/worker/conversion.host.ts";
 import { serverList } from "#app/worker/server-list.host.ts";
 import { serverProbe } from "#app/worker/server-probe.ts";
 import { ingressProcess } from "#features/ingress/app/process.host.ts";
@@ -40,6 +42,7 @@ export const workerComponents: ComponentList = [
   certificates,
   clientOfWorker,
   serverProbe,
+  convertedServers,
   workerPodNetwork,
   apiPortForPods,
   adminSocket,
@@ -59,5 +62,6 @@ export const workerComponents: ComponentList = [
   dataDirectory,
   scrub,
   healthReport,
+  conversionCleanup,
   upgradeAgent,
 ];

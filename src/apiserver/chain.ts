@@ -338,7 +338,7 @@ const authenticateRequest =
       connectionOf(context.request)?.shutDown();
       throw unauthorized(state === "expired" ? "the client certificate has expired" : revokedReason);
     }
-    const nodeKeyCheck = connectionUser && isAccepted(connectionUser);
+    const nodeKeyCheck = connectionUser && isAccepted(connectionUser, context.request);
     if (nodeKeyCheck !== undefined && !(await nodeKeyCheck)) throw unauthorized(revokedReason);
     const certificate = connectionUser?.certificate;
     if (certificate !== undefined) {

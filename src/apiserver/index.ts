@@ -43,3 +43,5 @@ export { retainTaints } from "./registry/lifecycle/retained-taints.ts";
 export { httpTransport, type Transport as OutboundTransport } from "./outbound/http-transport.ts";
 export type { ApiServerExtensions } from "./extensions.ts";
 export { imageDelegateGroup } from "./handlers/loaded-images.ts";
+export type { NodeMembershipCheck } from "./authn/client-certificates.ts";
+export { decodeStoredObject, encodeStoredObject } from "./registry/stored.ts";

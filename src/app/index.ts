@@ -1,5 +1,6 @@
 /** The CLI's entry points into the app layer. Most load their code lazily, so that commands start quickly. */
 import type { ClusterSnapshot } from "#store/cluster-snapshot/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
 import type { AdminResponse, AdminParameters, AdminTarget } from "./admin-socket/client.ts";
 import type { AdminMethods } from "./admin-socket/methods.ts";
@@ -30,6 +31,8 @@ export {
   releaseMetadata,
   userAgent,
 } from "./config/version.ts";
+import { dataPaths } from "./config/data-directory/paths.ts";
+import { needsConversion } from "./conversion/state.ts";
 export type { PreservedPath } from "./maintenance/reset.ts";
 export type { UserData } from "./maintenance/user-data.ts";
 export type { MissingNodePolicy, PreviousNode, PreviousNodesPlan } from "./maintenance/new-cluster.ts";
@@ -69,6 +72,16 @@ export async function startNode(
   return (await import("./node.ts")).startNode(config, options);
 }
 
+/** Converts a data directory of format 1 or 2. Call it before anything else reads the directory. */
+export async function convertIfNeeded({ dataDirectory, logLevel }: NodeConfig, print: (text: string) => void) {
+  const paths = dataPaths(dataDirectory);
+  if (!needsConversion(paths)) return;
+  const { convertDataDirectory } = await import("./conversion/data-directory.ts");
+  await convertDataDirectory(createSystemWorld({ level: logLevel }), paths, print);
+}
+
+export const loadSnapshotConversion = () => import("./conversion/snapshot.ts");
+
 export async function rejoinIfNeeded(config: NodeConfig, print: (text: string) => void): Promise<void> {
   return (await import("./rejoin.ts")).rejoinIfNeeded(config, print);
 }
@@ -106,7 +119,7 @@ export async function recoverNode(options: RecoveryOptions): Promise<RecoveryRep
 
 /** Clears the StoreLostWrites problem. Returns undefined if the node reports no loss. */
 export async function acceptLostWrites(dataDirectory: string) {
-  const paths = (await import("./config/data-directory/paths.ts")).dataPaths(dataDirectory);
+  const paths = dataPaths(dataDirectory);
   const losses = (await import("./config/data-directory/loss-report.ts")).acceptDataLosses(paths);
   return losses && { losses, evidence: paths.lostWrites };
 }

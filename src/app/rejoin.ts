@@ -4,7 +4,7 @@
 import { existsSync } from "node:fs";
 import { signIdentityProof } from "#cluster/certificates/index.ts";
 import { equalJson, type World } from "#lib/base/index.ts";
-import { createSystemWorld } from "#lib/base/io.ts";
+import { createSystemWorld, removeDurablySync } from "#lib/base/io.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
 import { mergeServerAddresses } from "#store/cluster/index.ts";
@@ -20,6 +20,7 @@ import { checkArchivedStateLimit, commitRejoin, finishRejoin } from "./maintenan
 import { joinAsNewNode, locateServers } from "./new-node.ts";
 import { preflight } from "./preflight/preflight.ts";
 import { scrubSmallFiles } from "./scrub/small-files.ts";
+import { conversionPathsOf } from "./conversion/state.ts";
 
 /**
  * Prepares the data directory for `startNode`, and completes an earlier call that was interrupted by a crash. Changes
@@ -81,6 +82,8 @@ async function joinAgain(
     const { removePodsAndNetwork } = await import("./maintenance/reset.ts");
     await removePodsAndNetwork(paths, old, () => undefined);
   }
+  // The record of a conversion must not make this node convert another cluster's store.
+  removeDurablySync(conversionPathsOf(paths.conversion).state);
   // The volumes and images keep the format in which the former cluster wrote them.
   const next = { ...file, format: Math.max(old.format, file.format) };
   await commitRejoin(paths, keepsAddresses && nodePodCidr ? { ...next, nodePodCidr } : next, createFileDisk());

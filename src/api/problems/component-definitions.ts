@@ -199,6 +199,12 @@ export const componentProblemDefinitions = {
     what: "Node {name} cannot open connections to a server.",
     remedy: "Open the port given in the message in the firewalls between the two machines.",
   },
+  WorkersNotConverted: {
+    severity: "critical",
+    what: "Server {name} refuses the workers in the message, because they have not started the new binary yet.",
+    remedy:
+      'On each of them, run "agent install" or "agent join" with the new binary. If one is lost, run "agent delete node NAME".',
+  },
   RestoreIncomplete: {
     severity: "critical",
     what: "The cluster restore on server {name} is incomplete.",

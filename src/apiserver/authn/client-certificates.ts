@@ -30,10 +30,13 @@ export function certificateState(
 /**
  * Returns undefined if the certificate is accepted without a lookup, which is the case for all non-node certificates.
  */
-export type ClientCertificateCheck = (user: CertificateUser) => Promise<boolean> | undefined;
+export type ClientCertificateCheck = (user: CertificateUser, request?: Request) => Promise<boolean> | undefined;
 
-/** See `ApiServerOptions.isAccepted`. */
-export type NodeMembershipCheck = (user: CertificateUser) => Promise<boolean | undefined> | undefined;
+/** See `ApiServerOptions.isAccepted`. With `request`, it may reject with the ApiError to answer. */
+export type NodeMembershipCheck = (
+  user: CertificateUser,
+  request?: Request,
+) => Promise<boolean | undefined> | undefined;
 
 /**
  * `ofMembers` checks the certificates of nodes that joined with a join token. All other nodes registered their keys
@@ -43,9 +46,9 @@ export function createClientCertificateCheck(
   storage: Storage,
   ofMembers: NodeMembershipCheck | undefined,
 ): ClientCertificateCheck {
-  return (user) => {
+  return (user, request) => {
     const node = user.publicKey === undefined ? undefined : nodeNameOf(user);
-    const known = ofMembers?.(user);
+    const known = ofMembers?.(user, request);
     if (node === undefined) return known?.then((isAccepted) => isAccepted ?? true);
     const key = user.publicKey!.replace(/-----[^-]+-----|\s/g, "");
     const hasKey = async (serializable: boolean) => (await readKubeletKeys(storage, node, serializable)).includes(key);

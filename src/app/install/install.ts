@@ -12,7 +12,7 @@ import { agentCommand } from "../config/agent-command.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { resolveConfig } from "../config/config.ts";
 import { assertDataDiskMounted, assertNoOtherNode } from "../config/data-directory/data-disk.ts";
-import { checkNodeFile, type NodeFile, readNodeFile } from "../config/data-directory/node-file.ts";
+import { checkNodeFile, type NodeFile } from "../config/data-directory/node-file.ts";
 import { assertNoFileCollisions } from "../config/data-directory/ownership.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";
 import { nodeFlags, settingKey } from "../config/flags/flags.ts";
@@ -24,6 +24,8 @@ import { readConfigFile } from "../config/user-files/config-file.ts";
 import { existingClusterError, planRejoin } from "../maintenance/rejoin-plan.ts";
 import { aliasPathOf, createAlias } from "./command-alias.ts";
 import { formatJoinOverride, formatUnit, installedFiles, joinFilePaths, unitBinaryPath } from "./unit.ts";
+import { previewNodeFile } from "../conversion/data-directory.ts";
+import { needsConversion, readConversionState } from "../conversion/state.ts";
 
 export interface InstallRequest {
   /** The `agent up` and `agent join` flags. They are merged into the settings of an earlier installation. */
@@ -67,7 +69,7 @@ export async function planInstallation(request: InstallRequest): Promise<Install
   const settings = mergeSettings(saved ?? {}, request.settings);
   const config = resolveConfig(settings);
   const paths = dataPaths(config.dataDirectory);
-  const node = readNodeFile(paths.node);
+  const node = previewNodeFile(paths);
   const joining = node === undefined ? joiningOf(request) : await rejoiningOf(request, node, config);
   if (node === undefined && !joining) await assertDataDiskMounted(paths.root);
   if (node === undefined) assertNoOtherNode(paths.root);
@@ -169,6 +171,9 @@ export async function install(
   replaceFileSync(unfinishedMarker, "");
   if (!existsSync(binary) || (await sha256OfFile(binary)) !== (await sha256OfFile(process.execPath))) {
     onStep(`copying the binary to ${binary}`);
+    // Only the former binary can open the data if its conversion is refused.
+    const paths = dataPaths(config.dataDirectory);
+    if (existsSync(binary) && needsConversion(paths)) await copyBinary(binary, paths.previousBinary);
     makeDirectorySync(dirname(binary), 0o755);
     await copyBinary(process.execPath, binary);
     isChanged = true;
@@ -219,6 +224,7 @@ async function start({ config, binary, joining }: InstallationPlan, mustRestart:
     // The service eventually reports itself as started even if it is still waiting for other servers.
     for (const endMs = performance.now() + startMsMax; !(await isAnswering(config)); await Bun.sleep(200)) {
       if (!(await isServiceActive())) throw new Error("The service has stopped.");
+      if (await isWaitingForConversions(config)) return;
       if (performance.now() > endMs)
         throw new Error('The service is still starting; "agent status" shows what it is waiting for.');
     }
@@ -242,3 +248,11 @@ const isAnswering = ({ dataDirectory }: NodeConfig): Promise<boolean> =>
     ({ agent }) => !agent.isStarting,
     () => false,
   );
+
+/** Reports whether this node is converted, and cannot finish its start until more servers are. */
+export async function isWaitingForConversions({ dataDirectory }: NodeConfig): Promise<boolean> {
+  if (readConversionState(dataPaths(dataDirectory)) === undefined) return false;
+  const status = callAdminSocket({ dataDirectory, signal: AbortSignal.timeout(10_000) }, "status");
+  const components = await status.then(({ agent }) => agent.components).catch(() => []);
+  return components.some(({ name, state }) => state === "starting" && ["quorum", "converted-servers"].includes(name));
+}

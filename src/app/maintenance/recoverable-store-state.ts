@@ -5,12 +5,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { errorMessage } from "#lib/base/index.ts";
-import {
-  type ClusterSnapshot,
-  isS3,
-  openSnapshotLocation,
-  readClusterSnapshot,
-} from "#store/cluster-snapshot/index.ts";
+import { type ClusterSnapshot, isS3, openSnapshotLocation } from "#store/cluster-snapshot/index.ts";
 import { openArchive } from "#store/history/index.ts";
 import { createFileDisk, readMember } from "#store/member/index.ts";
 import { ConfigError } from "../config/config-error.ts";
@@ -20,6 +15,7 @@ import { lostObjectsMax } from "../config/data-directory/loss-report.ts";
 import type { NodeFile } from "../config/data-directory/node-file.ts";
 import type { DataPaths } from "../config/data-directory/paths.ts";
 import { listUnfinishedRecoveries, readStoreRecord } from "../config/data-directory/store-record.ts";
+import { readConvertedSnapshot } from "../conversion/snapshot.ts";
 
 export interface RecoverableStoreState extends Pick<ClusterSnapshot, "kvs" | "leases"> {
   readonly revision: number;
@@ -114,7 +110,7 @@ async function findSnapshot(paths: DataPaths, clusterId: string, revisionMin: nu
   const unusable: string[] = [];
   for (const path of listLocalSnapshots(paths)) {
     try {
-      const contents = await openSnapshotLocation(dirname(path), {}).read(basename(path), readClusterSnapshot);
+      const contents = await openSnapshotLocation(dirname(path), {}).read(basename(path), readConvertedSnapshot);
       const isNewer = contents.info.revision > (snapshot?.contents.info.revision ?? revisionMin);
       if (contents.info.clusterId === clusterId && isNewer) snapshot = { path, contents };
     } catch (error) {

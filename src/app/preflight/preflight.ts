@@ -108,7 +108,7 @@ function prepareDirectory({ root: path, node, probe }: DataPaths, found: PathsBy
 }
 
 /** Under a directory such as /tmp, another user may have created the data directory first and planted keys in it. */
-function refuseFilesOfOthers(path: string, found: PathsByOwnership): void {
+export function refuseFilesOfOthers(path: string, found: PathsByOwnership): void {
   // The user who ran sudo already has full access.
   const own = [0, process.getuid?.(), Number(process.env["SUDO_UID"])];
   const isForeign = (file: string): boolean => !own.includes(lstatSync(file).uid) || !own.includes(statSync(file).uid);

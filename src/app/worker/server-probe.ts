@@ -4,6 +4,7 @@ import { ApiError } from "#api/index.ts";
 import { nodeClient } from "../common/node.ts";
 import { offlineMode } from "../common/offline-mode.host.ts";
 import { defineComponent, completedOneShot } from "../components/component.ts";
+import { convertedHeaders } from "../conversion/workers.ts";
 
 const answerWithinMs = 15_000;
 
@@ -16,7 +17,9 @@ export const serverProbe = defineComponent({
     const path = objectPath(resourceReferences.nodes, { name: config.nodeName });
     offlineMode.use(async () => {
       try {
-        await (await client.raw(path, { signal: AbortSignal.timeout(answerWithinMs) })).bytes();
+        await (
+          await client.raw(path, { headers: convertedHeaders, signal: AbortSignal.timeout(answerWithinMs) })
+        ).bytes();
         return "connected";
       } catch (error) {
         if (!(error instanceof ApiError) || error.code >= 500) return undefined;

@@ -11,10 +11,11 @@ import type { Storage } from "#store/mvcc/index.ts";
  */
 export function isNodeCertificateAccepted(
   storage: Storage,
-  { username, groups, publicKey }: CertificateUser,
+  user: CertificateUser,
 ): Promise<boolean | undefined> | undefined {
+  const { groups, publicKey } = user;
   const worker = workerNameOf(groups);
-  const name = worker ?? (groups.includes("system:nodes") ? /^system:node:(.+)$/.exec(username)?.[1] : undefined);
+  const name = nodeNameOfCertificate(user);
   if (name === undefined || publicKey === undefined) return undefined;
   const hasKey = async (serializable: boolean): Promise<boolean | undefined> => {
     const record = await readNodeRecord(storage, name, { serializable });
@@ -24,3 +25,7 @@ export function isNodeCertificateAccepted(
   // Retry with a linearizable read, because this replica may not have seen the join yet.
   return hasKey(true).then((isKnown) => (isKnown === false ? hasKey(false) : isKnown));
 }
+
+/** Returns the node whose kubelet or other component the certificate identifies. */
+export const nodeNameOfCertificate = ({ username, groups }: CertificateUser): string | undefined =>
+  workerNameOf(groups) ?? (groups.includes("system:nodes") ? /^system:node:(.+)$/.exec(username)?.[1] : undefined);

@@ -87,6 +87,11 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     what: "{name} 노드가 서버에 새 연결을 열 수 없습니다.",
     remedy: "두 머신 사이의 방화벽에서 메시지에 나온 포트를 여세요.",
   },
+  WorkersNotConverted: {
+    what: "메시지에 나온 워커가 아직 새 바이너리를 시작하지 않아 {name} 서버가 요청을 거부합니다.",
+    remedy:
+      '각 워커에서 새 바이너리로 "agent install" 또는 "agent join"을 실행하세요. 워커가 손실되었다면 "agent delete node NAME"을 실행하세요.',
+  },
   RestoreIncomplete: {
     what: "{name} 서버에서 클러스터 복원이 완료되지 않았습니다.",
     remedy: "메시지에 나온 원인을 해결하세요. 서버가 자동으로 다시 시도합니다.",

@@ -103,7 +103,11 @@ export function checkFormat(format: keyof typeof formatVersions, what: string, v
   if (readsMin <= version && version <= readsMax) return;
   const writer = version > readsMax ? "a newer" : "an older";
   const readable = readsMin === readsMax ? readsMax : `${readsMin} to ${readsMax}`;
+  const isConvertible = format === "dataDirectory" && version < readsMin;
+  const remedy = isConvertible
+    ? 'use that version, or let "agent install" or "agent up" convert it'
+    : "use that version";
   throw new UnreadableFormatError(
-    `${what} was written by ${writer} version of kubun (format ${version}; this version reads ${readable}); use that version`,
+    `${what} was written by ${writer} version of kubun (format ${version}; this version reads ${readable}); ${remedy}`,
   );
 }

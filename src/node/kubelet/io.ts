@@ -7,3 +7,4 @@ export { serveKubelet, type KubeletServer, type KubeletServerOptions, type Kubel
 export { stopRemainingPods } from "./shutdown/remaining-pods.ts";
 export { destroySockets, serveSockets } from "./server/sockets.ts";
 export { MetricsPorts } from "./server/metrics-ports.ts";
+export { markVolume } from "./linux/storage/volume-identity.ts";

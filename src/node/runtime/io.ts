@@ -5,6 +5,7 @@ export { explainCopiedDirectory } from "./embedded/agent/copied-directory.ts";
 export { destroyEmbeddedRuntime } from "./embedded/agent/destroy.ts";
 export {
   createEmbeddedRuntime,
+  defaultRunDirectory,
   type EmbeddedRuntime,
   type EmbeddedRuntimeOptions,
 } from "./embedded/agent/embedded-runtime.ts";

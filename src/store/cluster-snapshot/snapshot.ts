@@ -4,7 +4,7 @@
  * contains all of the cluster's secrets.
  */
 import * as v from "valibot";
-import { formatVersions } from "#lib/base/index.ts";
+import { type FormatVersions, formatVersions } from "#lib/base/index.ts";
 import { bytesSchema, type Infer } from "#lib/base/schema/index.ts";
 import { PackedFormat } from "#lib/pack/index.ts";
 import { BoltError, planSnapshot, readSnapshotContents, readSnapshotFile } from "#store/etcd/index.ts";
@@ -47,7 +47,8 @@ const snapshotHeaderSchema = v.object({
 });
 type SnapshotHeader = Infer<typeof snapshotHeaderSchema>;
 
-const headFormat = new PackedFormat<SnapshotHeader>("kubun backup", formatVersions.backup, snapshotHeaderSchema);
+const headFormatOf = (versions: FormatVersions) =>
+  new PackedFormat<SnapshotHeader>("kubun backup", versions, snapshotHeaderSchema);
 
 export async function planClusterSnapshot(options: {
   readonly storage: Storage & Partial<LeaseReader>;
@@ -62,7 +63,7 @@ export async function planClusterSnapshot(options: {
     revision,
     keys: kvs.length,
   };
-  const items = new Map([[headItem, headFormat.pack({ info, files: [...options.files] })]]);
+  const items = new Map([[headItem, headFormatOf(formatVersions.backup).pack({ info, files: [...options.files] })]]);
   // A snapshot has no Raft log, so the term and index are placeholders.
   const file = planSnapshot({ ...contents, raftTerm: 1, raftIndex: 1, extra: { bucket, items } });
   return { info, file };
@@ -72,16 +73,18 @@ export async function planClusterSnapshot(options: {
  * Reads the whole file. Throws SnapshotError if it is corrupt, incomplete or not a snapshot.
  *
  * @param keepsValue see `readSnapshotFile`
+ * @param versions the versions to accept
  */
 export async function readClusterSnapshot(
   file: RandomAccessFile,
   keepsValue?: (kv: KeyValue) => boolean,
+  versions: FormatVersions = formatVersions.backup,
 ): Promise<ClusterSnapshot> {
   const { kvs, leases, revision, extra } = await readSnapshotFile(file, bucket, keepsValue).catch((error: unknown) => {
     if (!(error instanceof BoltError)) throw error;
     throw new SnapshotError(error.message, { cause: error });
   });
-  const { info, files } = readHead(extra);
+  const { info, files } = readHead(extra, versions);
   if (info.revision !== revision || info.keys !== kvs.length) {
     throw new SnapshotError(
       `its contents do not match its header, which declares ${info.keys} keys at revision ${info.revision}`,
@@ -90,12 +93,12 @@ export async function readClusterSnapshot(
   return { info, kvs, leases, files: new Map(files) };
 }
 
-function readHead(items: ReadonlyMap<string, Uint8Array>): SnapshotHeader {
+function readHead(items: ReadonlyMap<string, Uint8Array>, versions: FormatVersions): SnapshotHeader {
   if (items.size === 0) {
     throw new SnapshotError("it is an etcd snapshot, not a kubun cluster snapshot; restore it with etcdutl");
   }
   try {
-    return headFormat.unpack(items.get(headItem) ?? new Uint8Array());
+    return headFormatOf(versions).unpack(items.get(headItem) ?? new Uint8Array());
   } catch (cause) {
     throw new SnapshotError(`its header cannot be read: ${(cause as Error).message}`, { cause });
   }

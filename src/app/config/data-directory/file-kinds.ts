@@ -114,7 +114,11 @@ export const fileKinds = {
   binary: { paths: ["agent.previous", "upgrade/*/**"], detection: "read", sources: ["peer"] },
   administrator: { paths: ["providers/**"], detection: "none", sources: [], mayBeDeleted: true },
   setAside: {
-    paths: ["{quarantine,lost-writes,former-*,*.lost-*}/**", "encryption.keys.kept*", "registry/**/damaged"],
+    paths: [
+      "{quarantine,lost-writes,conversion{,.new},former-*,*.lost-*}/**",
+      "encryption.keys.kept*",
+      "registry/**/damaged",
+    ],
     detection: "none",
     sources: [],
     mayBeDeleted: true,

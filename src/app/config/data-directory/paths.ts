@@ -64,6 +64,8 @@ export interface DataPaths {
   readonly tunnels: string;
   /** The state and binaries of an upgrade in progress. */
   readonly upgrade: string;
+  /** The files from before a conversion of the data format, until the node is healthy. */
+  readonly conversion: string;
   /** The binary that this node ran before its last upgrade. */
   readonly previousBinary: string;
   /** The node's new keys and files while it rejoins. */
@@ -120,6 +122,7 @@ export function dataPaths(root: string): DataPaths {
     sockets: join(root, "sockets"),
     tunnels: join(root, "tunnels"),
     upgrade: join(root, "upgrade"),
+    conversion: join(root, "conversion"),
     previousBinary: join(root, "agent.previous"),
     rejoin: join(root, "rejoin"),
     offline: join(root, "offline"),

@@ -24,6 +24,7 @@ import { storeBytesMax } from "../store/store.ts";
 import { systemAdminUser, fetchNodeReadiness } from "./identities.ts";
 import { localClient } from "./local-client.host.ts";
 import { apiServerNeeds } from "./api-server-needs.ts";
+import { refusingUnconvertedWorkers } from "../../conversion/workers.ts";
 
 type HostOptions = Partial<ApiServerOptions> & Pick<ApiServerOptions, "serviceAccounts" | "version" | "kubelet">;
 
@@ -71,7 +72,7 @@ export const apiServerHostOptions = defineHostFunction(
       version: versionInfo,
       kubelet: createKubeletConnector(kubeletClientTls(pki)),
       dialer: nodes.dialer,
-      isAccepted: (user) => isNodeCertificateAccepted(storage, user),
+      isAccepted: refusingUnconvertedWorkers(storage, (user) => isNodeCertificateAccepted(storage, user)),
       userCertificates: context.users,
       frontProxy: frontProxyTls(certificates),
       workerThread: createWorkerThread({ fieldTracking: "all" }),

@@ -71,6 +71,13 @@ export async function installNode(
   const isChanged = await withProgress(io, "installing", ({ update }) =>
     installer.install(installation, update, io.error),
   );
+  if (await installer.isWaitingForConversions(config)) {
+    io.out(
+      "kubun is installed, and has converted this node's data. It starts once a majority of the servers have too.\n",
+    );
+    io.out("Next, run the same command on the other nodes.\n");
+    return 0;
+  }
   const isWorker = readNodeFile(dataPaths(config.dataDirectory).node)?.cluster.role === "worker";
   const agent = `sudo ${isOnPath(binary) ? "agent" : shellQuoteIfNeeded(binary)}`;
   io.out(

@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import {
   agentCommand,
   callAdminSocket,
+  convertIfNeeded,
   nextFailureCount,
   dataPaths,
   defaultDataDirectory,
@@ -102,6 +103,7 @@ async function tryToRun(io: Io, composition: NodeComposition, invocation: Invoca
   const { settings, configure = () => resolveConfig(settings) } = invocation;
   let dataDirectory = resolve(String(settings["dataDir"] ?? defaultDataDirectory()));
   try {
+    await convertIfNeeded(await resolveConfig(settings), io.error);
     const config = await configure();
     dataDirectory = config.dataDirectory;
     await composition.checkConfig(config);

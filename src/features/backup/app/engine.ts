@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import { agentCommand, architecture } from "#app/config/index.ts";
 import { diskReservesOf, readKeyFileText } from "#app/config/io.ts";
+import { convertBackedUpObjects, hasOnlyUserPassword } from "#app/conversion/index.ts";
 import { ClusterSnapshots, type ClusterSnapshotsOptions } from "#app/server/index.ts";
 import type { NodeDialer } from "#cluster/reverse-tunnel/index.ts";
 import { createDiskGuard, guardChunks } from "#lib/base/io.ts";
@@ -57,6 +58,10 @@ export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
     }),
     passwordOf: (userPassword, name) =>
       name === clusterRepository ? deriveClusterPassword(userPassword) : deriveNodePassword(userPassword, name),
+    conversion: {
+      convertObjects: (backup, objects) => convertBackedUpObjects(options.world, backup, objects),
+      hasOnlyUserPassword,
+    },
     isRestorePending: () => existsSync(paths.pendingRestore),
     async isPasswordExposed() {
       const rotation = await readCredentialRotation(options.store.storage);

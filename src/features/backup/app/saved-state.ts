@@ -6,13 +6,13 @@ import { type ClusterImage, isLocalVolumeUsed, withoutTaggedDigests } from "#api
 import { createDecryptionCheck } from "#apiserver/encryption/index.ts";
 import { ConfigError } from "#app/config/index.ts";
 import { readEncryptionKeyFile } from "#app/config/io.ts";
+import { convertObject, readConvertedSnapshot } from "#app/conversion/index.ts";
 import { findSnapshotDamage } from "#app/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { readTar } from "#lib/tar/index.ts";
 import {
   type ClusterSnapshot,
   openSnapshotLocation,
-  readClusterSnapshot,
   SnapshotError,
   writeFileDurably,
 } from "#store/cluster-snapshot/index.ts";
@@ -62,6 +62,7 @@ export async function openSavedState({ read, directory, purpose }: SavedStateOpt
 
   const keysFile = join(directory, stateFiles.keys);
   const { store, unreadable, external } = await readStore(directory, readKeys(keysFile), purpose);
+  if (store.convertedFrom !== undefined) convertObject(saved, store.convertedFrom);
   const damage = await findSnapshotDamage(store);
   if (damage !== undefined) throw new UnusableBackupError(damage);
   if (unreadable.length > 0 && purpose !== "partialRestore") {
@@ -108,7 +109,7 @@ async function readStore(directory: string, keys: readonly Uint8Array[], purpose
   };
   try {
     const store = await openSnapshotLocation(directory, {}).read(stateFiles.store, (file) =>
-      readClusterSnapshot(file, visit),
+      readConvertedSnapshot(file, visit),
     );
     return { store, ...names };
   } catch (cause) {

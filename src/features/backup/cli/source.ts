@@ -1,5 +1,6 @@
 /** Reads the backups in a repository without a cluster, for `--from`. */
 import { existsSync } from "node:fs";
+import { convertSnapshotTag } from "#app/conversion/index.ts";
 import { agentCommand } from "#app/index.ts";
 import { type Io, UsageError, withProgress } from "#cli/index.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
@@ -14,7 +15,7 @@ import {
   snapshotTagOf,
 } from "../api/backups.ts";
 import { generationOfPassword, repositoryDirectory } from "../api/generations.ts";
-import type { ResticSnapshot } from "../restic/index.ts";
+import { ResticError, type ResticSnapshot } from "../restic/index.ts";
 import { createRestic, deriveClusterPassword } from "../restic/io.ts";
 import { type CredentialOptions, readResticPassword, parseBackupTarget, secretDataOf } from "./target.ts";
 
@@ -41,12 +42,21 @@ export async function openRestoreSource(io: Io, options: RestoreSourceOptions) {
   const label = `the repository ${name} in ${url}`;
   const restic = createRestic({ directory, ...(process.platform === "linux" && { agentCommand: agentCommand() }) });
   const location = { url: repositoryUrl(url, name), label, credentials };
-  // Nodes never learn the derived password, so they cannot forge a repository that this password opens (decision 0137).
-  const repository = restic.open({ ...location, password: await deriveClusterPassword(password) }, io.signal);
   const warn = (id: string) =>
     io.error(`Warning: the snapshot ${id} in ${label} is unreadable, so a backup may be missing.\n`);
-  const all = await withProgress(io, `reading ${url}`, () => repository.snapshots(warn));
+  const read = async (key: string, isVerified: boolean) => {
+    const repository = restic.open({ ...location, password: key }, io.signal);
+    return { repository, isVerified, all: await repository.snapshots(warn) };
+  };
+  // Nodes never learn the derived password, so they cannot forge a repository that this password opens (decision 0137).
+  const { repository, isVerified, all } = await withProgress(io, `reading ${url}`, async () =>
+    read(await deriveClusterPassword(password), true).catch((error: unknown) => {
+      if (error instanceof ResticError && error.reason === "WrongPassword") return read(password, false);
+      throw error;
+    }),
+  );
   const stored = all
+    .map((each) => ({ ...each, tags: each.tags?.map(convertSnapshotTag) ?? [] }))
     .filter((each) => snapshotTagOf(each, "part") === snapshotContents.state)
     .sort((a, b) => snapshotSequenceOf(a) - snapshotSequenceOf(b));
   // A backup's final snapshot of the store supersedes its early snapshot.
@@ -58,6 +68,8 @@ export async function openRestoreSource(io: Io, options: RestoreSourceOptions) {
     url,
     directory,
     repository,
+    /** False if only the user's password opens the repository, as in data format 1. */
+    isVerified,
     repositoryUrl: location.url,
     states,
     secret: secretDataOf(password, credentials),

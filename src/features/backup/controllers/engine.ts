@@ -1,7 +1,7 @@
 /** What the backup controllers need from the server that they run on. */
 import type { Client } from "#api/client/index.ts";
 import type { World } from "#lib/base/index.ts";
-import type { ImageSelection } from "#api/index.ts";
+import type { ImageSelection, KubeObject } from "#api/index.ts";
 import type { Backup } from "../api/kinds/backup.ts";
 import type { OpenRepository, Restic } from "../restic/index.ts";
 
@@ -47,6 +47,13 @@ export interface BackupEngine {
     repository: OpenRepository,
     snapshotIds: { readonly state: string; readonly images: string | undefined },
   ): Promise<readonly string[]>;
+  /** Absent on a server that cannot hold the backups of earlier releases, as in a simulation. */
+  readonly conversion?: {
+    /** Returns the objects of a namespace in `backup` in the present format. */
+    convertObjects(backup: Backup, objects: readonly KubeObject[]): readonly KubeObject[];
+    /** Reports whether the cluster's repository of `backup` may lack the derived password. */
+    hasOnlyUserPassword(backup: Backup): boolean;
+  };
   /** Absent unless this server uses the embedded container runtime. */
   readonly images?: {
     readonly architecture: string;

@@ -187,6 +187,8 @@ export class BackupRepositories implements Disposable {
       await (await open()).init();
       identity = { password, keyDigest: await (await open()).keyDigest() };
     }
+    if (identity.password !== password)
+      await (await this.#openHere(name, "full", identity.password)).addPassword(password);
     const { keyDigest } = identity;
     this.#identities.set(repositoryKeyOf(name), { password, keyDigest });
 
@@ -207,18 +209,23 @@ export class BackupRepositories implements Disposable {
     const known = this.#identities.get(repositoryKeyOf(name));
     if (known !== undefined) return known;
     const { snapshotIds, keyDigest: pin } = repositoryHistoryOf(name, this.#backups);
-    const password = await this.passwordOf(name.name);
-    const repository = await this.#openHere(name, "read", password);
-    const keyDigest = await unless("WrongPassword", repository.keyDigest());
-    if (keyDigest === undefined) {
-      if (snapshotIds.length > 0)
-        throw new RepositoryMismatchError(name, "someone has replaced it, or a file in its keys directory is damaged");
-      throw resticErrorOf(describeRepository(name), "wrong password or no key found");
+    const passwords = [await this.passwordOf(name.name)];
+    // The snapshots of the finished backups then prove the repository.
+    const mayLackOwn = name.name === clusterRepository && pin === undefined && snapshotIds.length > 0;
+    if (mayLackOwn && this.#backups.some((each) => this.#context.engine.conversion?.hasOnlyUserPassword(each)))
+      passwords.push(this.#userPassword);
+    for (const password of passwords) {
+      const repository = await this.#openHere(name, "read", password);
+      const keyDigest = await unless("WrongPassword", repository.keyDigest());
+      if (keyDigest === undefined) continue;
+      const isGenuine = pin === undefined ? await holdsAny(repository, snapshotIds) : keyDigest === pin;
+      if (!isGenuine) throw new RepositoryMismatchError(name);
+      this.#identities.set(repositoryKeyOf(name), { password, keyDigest });
+      return { password, keyDigest };
     }
-    const isGenuine = pin === undefined ? await holdsAny(repository, snapshotIds) : keyDigest === pin;
-    if (!isGenuine) throw new RepositoryMismatchError(name);
-    this.#identities.set(repositoryKeyOf(name), { password, keyDigest });
-    return { password, keyDigest };
+    if (snapshotIds.length > 0)
+      throw new RepositoryMismatchError(name, "someone has replaced it, or a file in its keys directory is damaged");
+    throw resticErrorOf(describeRepository(name), "wrong password or no key found");
   }
 
   async #openHere(

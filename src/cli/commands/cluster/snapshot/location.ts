@@ -1,6 +1,6 @@
 /** Opens snapshot locations: local directories and S3 buckets. */
 import { resolve } from "node:path";
-import { s3FromEnvironment } from "#app/index.ts";
+import { loadSnapshotConversion, s3FromEnvironment } from "#app/index.ts";
 import { UsageError } from "#cli/errors.ts";
 import { defineFlags, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
@@ -11,7 +11,6 @@ import {
   type SnapshotLocation,
   isS3,
   openSnapshotLocation,
-  readClusterSnapshot,
   splitSnapshotPath,
 } from "#store/cluster-snapshot/index.ts";
 
@@ -23,9 +22,10 @@ type S3Options = OptionsOf<typeof s3Flags>;
 
 export async function readSnapshotFrom(io: Io, target: string, options: S3Options): Promise<ClusterSnapshot> {
   const { location, name } = splitSnapshotPath(isS3(target) ? target : resolve(target));
+  const { readConvertedSnapshot } = await loadSnapshotConversion();
   try {
     return await withProgress(io, `reading ${target}`, () =>
-      snapshotLocationOf(location, options).read(name, readClusterSnapshot),
+      snapshotLocationOf(location, options).read(name, readConvertedSnapshot),
     );
   } catch (error) {
     if (error instanceof SnapshotError)

@@ -196,7 +196,7 @@ async function readObjects(context: BackupContext, backup: Backup, namespace: st
         throw new PermanentError("the namespace is too large; restore the whole cluster on another machine");
       objects.push(object);
     }
-    return objects;
+    return context.engine.conversion?.convertObjects(backup, objects) ?? objects;
   });
 }
 

@@ -14,6 +14,7 @@ import {
 } from "#app/checks/index.ts";
 import { dataPaths, type NodeConfig, peerAddress } from "#app/config/index.ts";
 import { type NodeFile, readNodeFile } from "#app/config/io.ts";
+import { previewNodeFile } from "#app/conversion/io.ts";
 import { callAdminSocket } from "#app/index.ts";
 import { neighborsOf } from "#node/network/index.ts";
 import { checkImages } from "./images.ts";
@@ -30,7 +31,7 @@ export async function checkMachine(
   { peer, testsContainer = true }: { readonly peer?: string | undefined; readonly testsContainer?: boolean } = {},
 ): Promise<readonly CheckResult[]> {
   const { dataDirectory } = given;
-  const file = readNodeFile(dataPaths(dataDirectory).node);
+  const file = previewNodeFile(dataPaths(dataDirectory));
   const join = peer === undefined ? undefined : { peer: peerAddress(peer, "--join"), token: "" };
   const config = { ...given, ...file?.cluster.settings, ...(join && { join }) };
   const status = file && callAdminSocket({ dataDirectory, signal: AbortSignal.timeout(5000) }, "status");

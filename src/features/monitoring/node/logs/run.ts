@@ -45,12 +45,11 @@ export interface Run extends PodOrigin {
 
 export type Gap = Omit<LogGap, "type" | "node">;
 
-export function describeRun({ pod, sandbox, container }: ContainerRun): Run {
+export function describeRun({ sandbox, container }: ContainerRun): Run {
   const { id, name, attempt, state, exitCode, reason, createdAtMs, startedAtMs, finishedAtMs } = container;
-  // A sandbox from an earlier version of kubun has no annotation, or one that was copied from its pod.
   const origin = tryDecodeJson(originSchema, sandbox.annotations[originAnnotation]) ?? {
-    ...podOriginOf(pod),
-    creationTimestamp: pod.metadata.creationTimestamp ?? logTimeOf(sandbox.createdAtMs),
+    creationTimestamp: logTimeOf(sandbox.createdAtMs),
+    object: `Pod/${sandbox.podName}`,
   };
   const startMs = Math.max(createdAtMs, startedAtMs);
   const exit = state === "exited" ? { time: logTimeOf(Math.max(startMs, finishedAtMs)), exitCode, reason } : undefined;

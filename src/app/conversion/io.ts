@@ -1,0 +1,1 @@
+export { previewNodeFile } from "./data-directory.ts";

@@ -1,0 +1,1 @@
+export { rewriteArchive } from "./archive/rewrite.ts";
