@@ -1,0 +1,4 @@
+import { releasedCommits } from "#scripts/released-commits.ts";
+import { describeUpgradeFrom } from "./scenario.ts";
+
+for (const old of releasedCommits) describeUpgradeFrom(old, { servers: 3, workers: 1 });
