@@ -84,7 +84,11 @@ async function updateLists({ suite, architecture }: DebianRequest): Promise<read
   writeFileSync(join(directory, "list.sources"), sources);
   // With the host's dpkg status, apt would prefer a newer package installed from another source.
   writeFileSync(join(directory, "status"), "");
+  // The host's hooks act on the host's apt. In container images, they delete the packages that it is downloading.
+  const hooks = ["Pre-Invoke", "Post-Invoke", "Post-Invoke-Success"].map((name) => `#clear APT::Update::${name};\n`);
+  writeFileSync(join(directory, "apt.conf"), hooks.join(""));
   const settings = [
+    `Dir::State::extended_states=${directory}/extended_states`,
     `Dir::State::status=${directory}/status`,
     `Dir::State::lists=${directory}/lists`,
     `Dir::Etc::sourcelist=${directory}/list.sources`,
@@ -100,7 +104,7 @@ async function updateLists({ suite, architecture }: DebianRequest): Promise<read
     "Acquire::Retries=3",
     ...(architecture ? [`APT::Architecture=${architecture}`, `APT::Architectures=${architecture}`] : []),
   ];
-  const apt = ["apt-get", "-q", ...settings.flatMap((setting) => ["-o", setting])];
+  const apt = ["apt-get", "-q", "-c", join(directory, "apt.conf"), ...settings.flatMap((setting) => ["-o", setting])];
   await must([...apt, "update"], directory);
   return apt;
 }

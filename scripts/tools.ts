@@ -1,5 +1,15 @@
 /** Third-party tools for tests and benchmarks. They are downloaded once, into .cache/tools. */
-import { existsSync, mkdirSync } from "node:fs";
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { unpackDebianPackages } from "./debian.ts";
 import { lastLine, mustRun, run } from "./run.ts";
@@ -116,6 +126,58 @@ export function cachedTool(name: ToolName): string | undefined {
   return existsSync(path) ? path : undefined;
 }
 
+/** Commands that tests, and the agents in them, look up in `PATH`, by Debian package. */
+const commandPackages = {
+  bindfs: ["bindfs"],
+  "btrfs-progs": ["btrfs", "mkfs.btrfs"],
+  curl: ["curl"],
+  jq: ["jq"],
+  restic: ["restic"],
+} as const;
+
+export type CommandPackage = keyof typeof commandPackages;
+
+/**
+ * The commands that this machine lacks, with their packages in `.packages`. The test runner appends it to `PATH`.
+ * kubun's sandboxes see only system directories, so test namespaces also mount it at /usr/local/sbin.
+ */
+export const commandDirectory = join(cache, "commands");
+
+/** Returns the path of a command on this machine or in `commandDirectory`. */
+export const findCommand = (name: string): string | undefined =>
+  Bun.which(name, { PATH: `${process.env.PATH}:${commandDirectory}` }) ?? undefined;
+
+export const hasCommands = (name: CommandPackage): boolean => commandPackages[name].every(findCommand);
+
+/** Adds a package's commands to `commandDirectory`, unless this machine has them. Rejects if the download fails. */
+export async function ensureCommands(name: CommandPackage): Promise<void> {
+  if (hasCommands(name)) return;
+  // restic needs only glibc, and tests copy and patch its binary, so it gets no wrapper script.
+  const withDependencies = name !== "restic";
+  const root = join(".packages", name);
+  await unpackDebianPackages({ packages: [name], withDependencies, into: join(commandDirectory, root) });
+  const find = (...paths: readonly string[]): string => {
+    const candidates = paths.flatMap((path) => [path, join("usr", path)]);
+    const found = candidates.find((path) => existsSync(join(commandDirectory, root, path)));
+    if (found === undefined) throw new Error(`the package ${name} has no ${paths.join(" or ")}`);
+    return found;
+  };
+  for (const command of commandPackages[name]) {
+    const binary = find(`bin/${command}`, `sbin/${command}`);
+    const draft = join(commandDirectory, `.${command}.${process.pid}`);
+    if (withDependencies) {
+      // The unpacked libraries include glibc, which works only with its own loader.
+      const loader = find(
+        `lib/${debianArchitecture}/ld-linux-${process.arch === "x64" ? "x86-64.so.2" : "aarch64.so.1"}`,
+      );
+      const libraries = `$root/usr/lib/${debianArchitecture}:$root/lib/${debianArchitecture}`;
+      const exec = `exec "$root/${loader}" --library-path "${libraries}" "$root/${binary}" "$@"`;
+      writeFileSync(draft, `#!/bin/sh\nroot=\${0%/*}/${root}\n${exec}\n`, { mode: 0o755 });
+    } else symlinkSync(join(root, binary), draft);
+    renameSync(draft, join(commandDirectory, command));
+  }
+}
+
 /** Debian has no packages of these, and building them from source takes many minutes. */
 const condaPackages = {
   "kubernetes-server": { version: "1.34.3", binary: "kube-apiserver" },
@@ -175,19 +237,49 @@ export async function ensureNpmPackage(specifier: string, file: string): Promise
   return path;
 }
 
+/** After `ensureNpmCache`, this npm cache has all packages of package-lock.json. */
+export const npmCacheDirectory = (): string =>
+  join(cache, `npm-cache-${Bun.hash(readFileSync("package-lock.json")).toString(16)}`);
+
+export async function ensureNpmCache(): Promise<void> {
+  if (existsSync(npmCacheDirectory())) return;
+  mkdirSync(cache, { recursive: true });
+  const cwd = mkdtempSync(`${npmCacheDirectory()}.part-`);
+  try {
+    for (const file of ["package.json", "package-lock.json"]) copyFileSync(file, join(cwd, file));
+    await mustRun(["npm", "install", "--ignore-scripts", "--include=dev", "--cache", join(cwd, "cache")], { cwd });
+    if (!existsSync(npmCacheDirectory())) renameSync(join(cwd, "cache"), npmCacheDirectory());
+  } finally {
+    rmSync(cwd, { recursive: true, force: true });
+  }
+}
+
 /**
- * Installs a Debian package unless `binary` is on the PATH. Needs root. Used only for Docker and curl, which do not
- * run from an unpacked directory. Rejects with apt's output on failure.
+ * Installs a Debian package on this machine unless `binary` is on the PATH. Needs root. It is only for software that
+ * does not run from an unpacked directory, such as Docker, and never for the tests that run on each change.
+ * Rejects with apt's output on failure.
  */
 export async function ensureInstalled(binary: string, debianPackage: string): Promise<void> {
   if (Bun.which(binary)) return;
-  mkdirSync(cache, { recursive: true });
-  // apt fails if another apt is running.
-  const apt = ["flock", join(cache, "apt.lock"), "apt-get", "-q"];
-  for (const words of [["update"], ["install", "-y", "--no-install-recommends", debianPackage]]) {
-    await mustRun([...apt, ...words], { env: { DEBIAN_FRONTEND: "noninteractive" } });
-  }
+  await runHostApt(["update"]);
+  await runHostApt(["install", "-y", "--no-install-recommends", debianPackage]);
   if (!Bun.which(binary)) throw new Error(`${debianPackage} has no ${binary}`);
+}
+
+const aptLockWaitMsMax = 30 * 60_000;
+
+/** Retries while another apt holds a lock. `DPkg::Lock::Timeout` would not wait for the lists or the archives. */
+async function runHostApt(words: readonly string[]): Promise<void> {
+  const deadlineMs = Date.now() + aptLockWaitMsMax;
+  const env = { DEBIAN_FRONTEND: "noninteractive", LC_ALL: "C" };
+  for (;;) {
+    const { code, stdout, stderr } = await run(["apt-get", "-q", ...words], { env });
+    if (code === 0) return;
+    const isLocked = /Could not get lock|locked by another process/.test(stderr);
+    if (!isLocked || Date.now() > deadlineMs)
+      throw new Error(`apt-get ${words.join(" ")}: exit code ${code}\n${stdout}${stderr}`);
+    await Bun.sleep(1000);
+  }
 }
 
 if (import.meta.main) {

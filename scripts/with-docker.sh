@@ -20,7 +20,8 @@ if [ "$(id -u)" -ne 0 ]; then
   exit 1
 fi
 if ! command -v dockerd >/dev/null; then
-  apt-get install -y --no-install-recommends docker.io >&2
+  echo "$0: needs dockerd; install the package docker.io" >&2
+  exit 1
 fi
 
 directory=$(mktemp -d "${TMPDIR:-/tmp}/with-docker.XXXXXX")

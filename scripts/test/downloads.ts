@@ -6,11 +6,15 @@ import { ensureGoModule, ensureGoBinary, findGo } from "../go-binaries.ts";
 import { ensurePythonPackages, type PythonPackages } from "../python-packages.ts";
 import { ensureOldBinaries, releasedCommits, unreleasedCommits } from "../released-commits.ts";
 import {
+  type CommandPackage,
   type CondaPackage,
+  ensureCommands,
   ensureCondaPackage,
   ensureInstalled,
+  ensureNpmCache,
   ensureRuntime,
   ensureTool,
+  hasCommands,
   type ToolName,
 } from "../tools.ts";
 import { writeFastRestic } from "./fast-restic.ts";
@@ -19,6 +23,8 @@ interface Source {
   /** Returns why this machine cannot attempt the download, which skips the tests. A failed download fails the run. */
   skipReason(): string | undefined;
   ensure(): Promise<unknown>;
+  /** Set if `ensure` installs packages on this machine. */
+  readonly changesHost?: true;
 }
 
 const fromDebian = (tool: ToolName): Source => ({ skipReason: debianSkipReason, ensure: () => ensureTool(tool) });
@@ -33,7 +39,13 @@ const fromPyPi = (name: PythonPackages): Source => ({
   ensure: () => ensurePythonPackages(name),
 });
 
+const onPath = (name: CommandPackage): Source => ({
+  skipReason: () => (hasCommands(name) ? undefined : debianSkipReason()),
+  ensure: () => ensureCommands(name),
+});
+
 const installed = (binary: string, debianPackage: string): Source => ({
+  changesHost: true,
   skipReason: () => {
     if (Bun.which(binary)) return undefined;
     return process.getuid?.() === 0 ? debianSkipReason() : `${binary} is not installed`;
@@ -57,6 +69,7 @@ const hostBinaries = {
 };
 
 const binariesOfHosts: Source = {
+  changesHost: true,
   skipReason() {
     // Under systemd, apt would start these services on the contributor's machine.
     const missing = existsSync("/run/systemd/system") && ["firewalld", "dockerd"].find((each) => !Bun.which(each));
@@ -85,7 +98,7 @@ export const downloads = {
   containerd: fromDebian("containerd"),
   "kubernetes server": fromCondaForge("kubernetes-server"),
   traefik: fromCondaForge("traefik"),
-  jq: installed("jq", "jq"),
+  jq: onPath("jq"),
   "cni-plugins": fromDebian("cni-plugins"),
   iptables: installed("iptables", "iptables"),
   chromium: fromDebian("chromium"),
@@ -99,15 +112,15 @@ export const downloads = {
   h2spec: { skipReason: goSkipReason, ensure: () => ensureGoModule("h2spec") },
   nfpm: { skipReason: goSkipReason, ensure: () => ensureGoModule("nfpm") },
   rpm: installed("rpm", "rpm"),
-  curl: installed("curl", "curl"),
+  curl: onPath("curl"),
   iproute2: installed("tc", "iproute2"),
   skopeo: installed("skopeo", "skopeo"),
-  btrfs: installed("mkfs.btrfs", "btrfs-progs"),
-  bindfs: installed("bindfs", "bindfs"),
-  restic: installed("restic", "restic"),
+  btrfs: onPath("btrfs-progs"),
+  bindfs: onPath("bindfs"),
+  restic: onPath("restic"),
   "fast restic": {
-    ...installed("restic", "restic"),
-    ensure: () => ensureInstalled("restic", "restic").then(writeFastRestic),
+    ...onPath("restic"),
+    ensure: () => ensureCommands("restic").then(writeFastRestic),
   },
   docker: installed("dockerd", "docker.io"),
   "host binaries": binariesOfHosts,
@@ -124,6 +137,7 @@ export const downloads = {
   "guest-docker": fromDebian("guest-docker"),
   "guest-network": fromDebian("guest-network"),
   "guest-nfs": fromDebian("guest-nfs"),
+  "npm cache": { skipReason: () => undefined, ensure: ensureNpmCache },
   deno: { skipReason: () => undefined, ensure: () => ensureRuntime("deno") },
   node: { skipReason: () => undefined, ensure: () => ensureRuntime("node") },
   "client-go": { skipReason: goSkipReason, ensure: () => ensureGoBinary("client-go") },

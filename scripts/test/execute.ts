@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
 import { errorMessage } from "#lib/base/index.ts";
 import { testMsMax } from "#test/support/timeout.ts";
-import { cachedTool } from "../tools.ts";
+import { cachedTool, commandDirectory } from "../tools.ts";
 import { type CpuTimes, readCpuTimes } from "./cpu-times.ts";
 import { type Download, downloads } from "./downloads.ts";
 import { fastResticDirectory } from "./fast-restic.ts";
@@ -38,7 +38,7 @@ export interface JobExecution {
   readonly cpuSecondsByFile?: CpuTimes;
 }
 
-const searchPath = `${resolve("node_modules/.bin")}:${process.env.PATH}`;
+const searchPath = `${resolve("node_modules/.bin")}:${process.env.PATH}:${commandDirectory}`;
 
 /** Only guards against hangs. */
 const jobMsMax = 3_600_000;
@@ -148,7 +148,7 @@ async function spawn(
     stdin: "ignore",
     stdout: "pipe",
     stderr: "pipe",
-    env: { ...process.env, PATH: searchPath, FORCE_COLOR: "0", ...env },
+    env: { ...process.env, PATH: searchPath, TEST_COMMANDS: commandDirectory, FORCE_COLOR: "0", ...env },
     timeout: jobMsMax,
     killSignal: "SIGKILL",
     signal,

@@ -6,6 +6,7 @@
  */
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { findCommand } from "../tools.ts";
 
 export const fastResticDirectory = resolve(".cache/fast-restic");
 
@@ -14,8 +15,8 @@ const kdfLimits = (megabytes: bigint, timeoutMs: bigint) =>
   Buffer.from(new BigInt64Array([megabytes, timeoutMs * 1_000_000n]).buffer);
 
 export function writeFastRestic(): void {
-  const installed = Bun.which("restic");
-  if (installed === null) throw new Error("restic is not installed");
+  const installed = findCommand("restic");
+  if (installed === undefined) throw new Error("restic is not installed");
 
   const binary = readFileSync(installed);
   const defaults = kdfLimits(60n, 500n);

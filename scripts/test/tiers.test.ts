@@ -1,6 +1,15 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { findTestFiles, isInTier, testFileConfigOf, tierRuleIndexOf, tierRules, tiers } from "./tiers.ts";
+import { downloads } from "./downloads.ts";
+import {
+  findTestFiles,
+  isInTier,
+  runsOnEachChange,
+  testFileConfigOf,
+  tierRuleIndexOf,
+  tierRules,
+  tiers,
+} from "./tiers.ts";
 
 const files = findTestFiles();
 
@@ -24,6 +33,11 @@ test.each([
   ["test/vm/node.test.ts", ["long"]],
 ])("%s runs in the tiers %p", (file, expected) => {
   expect<readonly string[]>(tiers.filter((tier) => isInTier(file, tier))).toEqual(expected);
+});
+
+test("npm test and npm run test:e2e install no package on the host", () => {
+  const needed = new Set(files.filter(runsOnEachChange).flatMap((file) => testFileConfigOf(file).downloads));
+  expect([...needed].filter((name) => "changesHost" in downloads[name])).toEqual([]);
 });
 
 test("every path in the tier table matches an existing file", () => {

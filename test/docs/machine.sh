@@ -10,6 +10,7 @@ for program in "$@"; do
   touch "$directory/bin/${program%%=*}"
   mount -n --bind "${program#*=}" "$directory/bin/${program%%=*}"
 done
+[ ! -d "$TEST_COMMANDS" ] || { mkdir "$directory/commands"; mount -n --bind "$TEST_COMMANDS" "$directory/commands"; }
 mount -n --rbind "$directory" /mnt
 for path in /tmp /srv /var/lib /var/log; do mount -n --bind "/mnt$path" "$path"; done
 mount -n -t tmpfs run /run
@@ -17,6 +18,7 @@ for path in /etc /usr/local; do
   mkdir -p "/run/changes$path" "/run/work$path"
   mount -n -t overlay -o "lowerdir=$path,upperdir=/run/changes$path,workdir=/run/work$path" overlay "$path"
 done
+[ ! -d /mnt/commands ] || mount -n -t overlay -o lowerdir=/mnt/commands:/usr/local/sbin overlay /usr/local/sbin
 export HOME=/mnt/home PATH=/mnt/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 cd
 mkdir dist

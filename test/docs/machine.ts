@@ -5,6 +5,7 @@
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { commandDirectory } from "#scripts/tools.ts";
 import { eventually } from "../support/eventually.ts";
 
 export interface MachineOptions {
@@ -43,7 +44,7 @@ export class Machine {
       stdin: "pipe",
       stdout: "pipe",
       stderr: "pipe",
-      env: { PATH: process.env.PATH },
+      env: { PATH: process.env.PATH, TEST_COMMANDS: commandDirectory },
     });
     this.#answers = this.#shell.stdout[Symbol.asyncIterator]();
   }

@@ -38,6 +38,13 @@ mount --bind -o ro /usr usr
 mount --bind .own/local usr/local
 mount --bind "$shared" ".$shared"
 mount --bind -o ro "$repository" ".$repository"
+# See commandDirectory in scripts/tools.ts.
+commands=$repository/.cache/tools/commands
+if [ -d "$commands/.packages" ]; then
+	mkdir -p usr/local/sbin/.packages
+	mount --bind -o ro "$commands/.packages" usr/local/sbin/.packages
+	find "$commands/" -maxdepth 1 ! -type d ! -name '.*' -exec cp -a -t usr/local/sbin {} +
+fi
 mount -t overlay overlay -o "lowerdir=/etc,upperdir=$PWD/.own/etc,workdir=$PWD/.own/work" etc
 mount --bind .own/systemd etc/systemd
 for path in run dev; do mount -t tmpfs -o mode=755 tmpfs $path; done
