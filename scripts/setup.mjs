@@ -21,7 +21,10 @@ if (!installed) {
   rmSync(join(root, "node_modules", "js-yaml"), { recursive: true, force: true });
   // Not `npm ci`, which fails if the registry mirror lacks another platform's optional package.
   const args = ["install", "--no-save", "--no-fund", "--no-audit", "--loglevel=error"];
-  const result = spawnSync("npm", args, { cwd: root, stdio: "inherit", shell: process.platform === "win32" });
+  // When npm installs or packs kubun, this npm inherits that one's settings. `npm_package_resolved` would start a build.
+  args.push("--global=false", "--location=project", "--dry-run=false", "--include=dev", "--include=optional");
+  const env = { ...process.env, npm_package_resolved: undefined, npm_config_allow_scripts: undefined };
+  const result = spawnSync("npm", args, { cwd: root, env, stdio: "inherit", shell: process.platform === "win32" });
   if (result.status !== 0) {
     console.error("npm install failed. Check that this machine reaches an npm registry, then try again.");
     process.exit(result.status ?? 1);

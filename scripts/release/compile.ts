@@ -139,7 +139,11 @@ async function must(command: readonly string[]): Promise<void> {
   process.exit(1);
 }
 
+/** `git archive` expands this (see .gitattributes). npm builds from such an archive if the repository is on GitHub. */
+const archivedCommit = "$Format:%H$";
+
 async function commit(): Promise<string> {
+  if (!archivedCommit.startsWith("$")) return archivedCommit.slice(0, 12);
   const { code, stdout } = await run(["git", "rev-parse", "--short=12", "HEAD"]);
   return code === 0 ? stdout.trim() : "unknown";
 }

@@ -1,8 +1,9 @@
 /** Lists the third-party components in the binaries, as license notices and as a CycloneDX SBOM. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { kubernetesTag } from "#api/index.ts";
 import { packages } from "../../package-lock.json";
+import { devDependencies } from "../../package.json";
 
 export interface SbomComponent {
   readonly type: "library" | "data";
@@ -31,15 +32,60 @@ const data: readonly SbomComponent[] = [
 interface Locked {
   readonly version: string;
   readonly license?: string;
-  readonly dev?: boolean;
+  readonly dependencies?: Readonly<Record<string, string>>;
+  readonly optionalDependencies?: Readonly<Record<string, string>>;
+  readonly peerDependencies?: Readonly<Record<string, string>>;
+}
+
+/**
+ * The dependencies that no binary contains. package.json cannot tell them apart: it lists everything under
+ * `devDependencies`, so that npm installs nothing beside the binary.
+ */
+const developmentTools: readonly (keyof typeof devDependencies)[] = [
+  "@grpc/grpc-js",
+  "@kubernetes/client-node",
+  "@observablehq/plot",
+  "@types/bun",
+  "@types/dns-packet",
+  "@types/dockerode",
+  "axe-core",
+  "diff",
+  "dns-packet",
+  "fast-check",
+  "highlight.js",
+  "knip",
+  "linkedom",
+  "oxc-parser",
+  "oxlint",
+  "oxlint-tsgolint",
+  "playwright-core",
+  "rfc6902",
+  "typescript",
+];
+
+/** Returns the lock file's entries for the other dependencies and all that they need, by directory. */
+function findRuntimePackages(): ReadonlyMap<string, Locked> {
+  const locked: Readonly<Record<string, Locked>> = packages;
+  const found = new Map<string, Locked>();
+  const visit = (name: string, parent: string): void => {
+    const directory = join(parent, "node_modules", name);
+    const entry = locked[directory];
+    if (entry === undefined && parent !== ".") return visit(name, dirname(parent));
+    if (entry === undefined || found.has(directory)) return;
+    found.set(directory, entry);
+    const needed = { ...entry.dependencies, ...entry.optionalDependencies, ...entry.peerDependencies };
+    for (const each of Object.keys(needed)) visit(each, directory);
+  };
+  for (const name of new Set(Object.keys(devDependencies)).difference(new Set(developmentTools))) visit(name, ".");
+  return found;
 }
 
 /** Lists every installed package that is needed at run time. The compiler leaves out the code of some of them. */
 export function findSbomComponents(): readonly SbomComponent[] {
   const found = new Map<string, SbomComponent>();
-  for (const [directory, { version, license, dev }] of Object.entries<Locked>(packages)) {
+  for (const [directory, { version, license }] of findRuntimePackages()) {
     const name = directory.split("node_modules/").at(-1)!;
-    if (name === "" || dev || name.startsWith("@oven/") || !existsSync(directory)) continue;
+    if (name.startsWith("@oven/") || !existsSync(directory)) continue;
     const purl = `pkg:npm/${name.replace("@", "%40")}@${version}`;
     const notice = name === "bun" ? noticeOfBun(version) : noticeIn(directory);
     found.set(purl, { type: "library", name, version, purl, notice, license: license ?? olderLicenseIn(directory) });

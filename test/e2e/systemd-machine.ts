@@ -79,7 +79,7 @@ export class SystemdMachine implements AsyncDisposable {
     if (this.#hasExited) throw new Error(`${this.name} is off`);
     const enter = ["nsenter", `--target=${this.#init}`, "--mount", "--pid", "--uts", "--ipc", "--cgroup", "--net"];
     const confine = ["setpriv", `--bounding-set=${droppedCapabilities}`];
-    const environment = ["env", "-i", "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"];
+    const environment = ["env", "-i", "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"];
     return run([...enter, ...confine, ...environment, ...command], { timeoutMs: waitMs });
   }
 

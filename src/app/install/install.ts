@@ -1,5 +1,5 @@
 /** `agent install`: installs this binary as a systemd service. Rerunning it changes only what differs. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, lstatSync, readFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { dumpYaml } from "#api/index.ts";
 import { copyBinary, sha256OfFile } from "#cluster/upgrade/io.ts";
@@ -82,7 +82,7 @@ export async function planInstallation(request: InstallRequest): Promise<Install
     );
   }
   const installed = existsSync(installedFiles.unit) && unitBinaryPath(readFileSync(installedFiles.unit, "utf8"));
-  const binary = request.binDirectory ? join(resolve(request.binDirectory), "agent") : installed || usualBinary;
+  const binary = request.binDirectory ? join(resolve(request.binDirectory), "agent") : installed || usualBinary();
   const command = joining || node?.cluster.clusterInit === false ? "join" : "up";
   const files = new Map<string, string>([
     [installedFiles.unit, formatUnit({ binary, command, dataDirectory: paths.root })],
@@ -92,7 +92,11 @@ export async function planInstallation(request: InstallRequest): Promise<Install
   return { config, binary, joining, isNewNode: node === undefined, files };
 }
 
-const usualBinary = "/usr/local/bin/agent";
+/** A symlink in /usr/local/bin belongs to npm, which would replace or delete the service's binary there. */
+function usualBinary(): string {
+  const path = "/usr/local/bin/agent";
+  return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() ? "/usr/local/sbin/agent" : path;
+}
 
 function joiningOf({ peer, token }: InstallRequest): InstallationPlan["joining"] {
   if (peer !== undefined && token !== undefined) return { peer, token };
