@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { publicNamesPath } from "#scripts/docs/public-names.ts";
 import { findUnannouncedRemovals, readReleasedNames, releasedNamesPath } from "#scripts/docs/released-names.ts";
+import { releasedCommits } from "#scripts/released-commits.ts";
 import { run } from "#scripts/run.ts";
 
 const released = readReleasedNames();
@@ -13,8 +14,10 @@ test('every released name still exists, or has a row under "Upgrading from COMMI
   expect(findUnannouncedRemovals(released, current, readFileSync("CHANGELOG.md", "utf8"))).toEqual([]);
 });
 
-test(`${releasedNamesPath} has the names of each released commit that this clone contains`, async () => {
-  expect(released.commits).toContain("6773f193d");
+test(`${releasedNamesPath} lists each released commit, and has all names that Git history shows for it`, async () => {
+  // The changelog's tables for formats 1 and 2 are not checked.
+  const expected = releasedCommits.filter(({ format }) => format >= 3).map(({ commit }) => commit.slice(0, 9));
+  expect(released.commits).toEqual(expected);
   const names = new Set(released.names);
   for (const commit of released.commits) {
     const { stdout } = await run(["git", "show", `${commit}:${publicNamesPath}`]);
