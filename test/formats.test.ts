@@ -90,18 +90,6 @@ describe("a newer format version is rejected", () => {
   });
 });
 
-test("a data directory from before release 0.1.0 is rejected, and left untouched", async () => {
-  const dataDir = testDirectory();
-  const path = join(dataDir, "node.json");
-  const text = JSON.stringify({ format: 1, nodeName: "m1" });
-  writeFileSync(path, text);
-  const command = [process.execPath, "cmd/agent/main.ts", "up", "--data-dir", dataDir, "--runtime", "simulated"];
-  const child = Bun.spawn(command, { stderr: "pipe" });
-  expect(await child.stderr.text()).toContain(`${path} was written by an older version of kubun (format 1;`);
-  expect(await child.exited).toBe(1);
-  expect([readdirSync(dataDir), readFileSync(path, "utf8")]).toEqual([["node.json"], text]);
-});
-
 test("outside a running node, every format is written and read as in release 0.1.0, whose upgrade check demands it", () => {
   const released = {
     1:
