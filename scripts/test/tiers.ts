@@ -97,6 +97,7 @@ export const tierRules: readonly Row[] = [
   ["test/e2e/npm-install", "full", "binary", "npm cache"],
   ["test/e2e/reboot", "full", "binary"],
   ["test/e2e/upgrade-paths", "full", "binary", "future release", "released commits"],
+  ["test/upgrade/mixed-nodes", "full", "binary", "released commits", "etcd"],
   ["test/e2e/upgrade-roll", "full", "binary", "btrfs", "released commits"],
   ["test/e2e/timeline", "full", "binary"],
   ["test/e2e/alerts", "full", "binary", "alertmanager"],
