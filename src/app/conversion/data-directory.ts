@@ -3,7 +3,7 @@ import { closeSync, existsSync, openSync, readdirSync, readFileSync, statSync } 
 import { dirname, join, relative } from "node:path";
 import { errorMessage, formatBytes, isJsonObject, UnreadableFormatError, type World } from "#lib/base/index.ts";
 import { makeDirectorySync, renameDurablySync, replaceFileSync, statFileSystem } from "#lib/base/io.ts";
-import { listeningProcessOf, removeTreeDurablySync, trySystemCall } from "#lib/linux/io.ts";
+import { listeningProcessOf, notifySystemd, removeTreeDurablySync, trySystemCall } from "#lib/linux/io.ts";
 import { localDirectories } from "#node/kubelet/index.ts";
 import { markVolume } from "#node/kubelet/io.ts";
 import { defaultRunDirectory } from "#node/runtime/io.ts";
@@ -15,8 +15,12 @@ import { assertAgentNotRunning, refuseFilesOfOthers } from "../preflight/preflig
 import { editJson } from "./rename.ts";
 import { conversionPathsOf, type ConversionState, readConversionState, readOldFormat } from "./state.ts";
 import { convertHistory } from "./steps/history.ts";
+import { addLayerChecksums } from "./steps/image-layers.ts";
 import { convertedFormat, convertProcessIdentity, fileSteps, obsoletePaths } from "./steps/node-files.ts";
 import { convertReplica, isMemberFile } from "./steps/raft-log.ts";
+
+/** Time to read all image layers and the history on a slow disk. */
+const conversionMsMax = 60 * 60_000;
 
 /**
  * Converts the data directory, or completes an interrupted conversion. `print` receives lines for the user.
@@ -33,8 +37,11 @@ export async function convertDataDirectory(world: World, paths: DataPaths, print
     // A former release may have run since an earlier attempt, so nothing of that attempt is used.
     for (const path of [stagingOf(paths), paths.conversion]) removeTreeDurablySync(path);
     checkSpace(paths, files);
-    print(`Converting ${paths.root} from data format ${from} to ${convertedFormat}.\n`);
-    await stage(world, paths, { from, files });
+    print(
+      `Converting ${paths.root} from data format ${from} to ${convertedFormat}. This reads its store, history and images.\n`,
+    );
+    notifySystemd(`EXTEND_TIMEOUT_USEC=${conversionMsMax * 1000}\nSTATUS=converting the data directory`);
+    await stage(world, paths, { from, files: new Map([...files, ...addLayerChecksums(world, paths.root)]) });
   }
   install(paths);
   print(`Converted ${paths.root}. The former files stay in ${paths.conversion} until the node is healthy.\n`);

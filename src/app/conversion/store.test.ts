@@ -11,7 +11,11 @@ const world = createFakeWorld();
 async function storeWith(entries) {
   const storage = createMemoryStorage(world);
   const put = (key, json) =>
-    storage.txn({ compare: [], success: [{ type: "put", key, value: Buffer.from(JSON.stringify(json)) }], failure: [] });
+    storage.txn({
+      compare: [],
+      success: [{ type: "put", key, value: Buffer.from(JSON.stringify(json)) }],
+      failure: [],
+    });
   for (const [key, json] of entries) await put(key, json);
   const read = async (key) => JSON.parse(Buffer.from((await storage.range({ key })).kvs[0].value).toString());
   return { storage, put, read };

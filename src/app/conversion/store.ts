@@ -34,6 +34,10 @@ export async function convertObjects(world: World, conversion: StoreConversion):
     for (const kv of page.filter(({ value }) => isPlainObjectValue(value))) {
       const object = decodeStoredObject({ value: kv.value, revision: kv.modRevision });
       if (isOfApplication(object)) related.set(object, kv);
+      if (object.metadata.annotations?.["local.kubun.dev/failover-after"] !== undefined)
+        world.log.warn('a volume no longer fails over from backups; run "agent volume move --replicate"', {
+          key: kv.key,
+        });
     }
   }
   const added = convertApplications([...related.keys()], world);

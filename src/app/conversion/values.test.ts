@@ -113,7 +113,11 @@ test("a project's directory and node move to its settings, once", () => {
   const workload = (contentHashes) => ({
     apiVersion: "apps/v1",
     kind: "Deployment",
-    metadata: { namespace: "a", labels, annotations: { [annotation]: JSON.stringify({ directory: "/srv", contentHashes }) } },
+    metadata: {
+      namespace: "a",
+      labels,
+      annotations: { [annotation]: JSON.stringify({ directory: "/srv", contentHashes }) },
+    },
     spec: { template: { spec: { affinity } } },
   });
   const release = {

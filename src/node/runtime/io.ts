@@ -13,3 +13,4 @@ export type { EmbeddedImages } from "./images/service.ts";
 export { createCriRuntime, destroyCriRuntime } from "./cri/cri-runtime.ts";
 export { untouchedNetwork, withRuntimeForShutdown } from "./stopping.ts";
 export { pauseProgram } from "./pause-program.ts";
+export { checksumTree } from "./images/tree-checksum.ts";

@@ -27,7 +27,11 @@ async function filledMember() {
       failure: [put("refused", to)],
     });
   for (const key of ["swapped", "large 1", "large 2", "large 3"])
-    await member.storage.txn({ compare: [], success: [put(key, key === "swapped" ? "a" : "x".repeat(600_000))], failure: [] });
+    await member.storage.txn({
+      compare: [],
+      success: [put(key, key === "swapped" ? "a" : "x".repeat(600_000))],
+      failure: [],
+    });
   await swap(member.storage, "a", "b");
   await swap(member.storage, "a", "c");
   await member.close();

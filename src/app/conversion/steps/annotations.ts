@@ -9,6 +9,7 @@ const names: ReadonlyMap<string, string> = new Map([
   ["kubun.dev/auth-for", "kubun.dev/allow-auth-from"],
   ["kubun.dev/automatic", "kubun.dev/auto-created"],
   ["kubun.dev/awaited", "kubun.dev/awaiting-reconnect"],
+  ["kubun.dev/image-id", "kubun.dev/image-ids"],
   ["kubun.dev/machines", "kubun.dev/machine-cleanup"],
   ["kubun.dev/on-loopback", "kubun.dev/publish-on-loopback"],
   ["kubun.dev/ready-first", "kubun.dev/prefer-ready-endpoints"],

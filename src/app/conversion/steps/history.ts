@@ -1,5 +1,5 @@
 /** The object history, whose versions a user can compare and restore. */
-import { createReadStream, existsSync } from "node:fs";
+import { existsSync } from "node:fs";
 import type { World } from "#lib/base/index.ts";
 import { replaceFile } from "#lib/base/io.ts";
 import { rewriteArchive } from "#store/history/io.ts";
@@ -11,7 +11,7 @@ export async function convertHistory(
   { source, target, from }: { readonly source: string; readonly target: string; readonly from: number },
 ): Promise<void> {
   for (const suffix of ["", "-wal"])
-    if (existsSync(source + suffix)) await replaceFile(target + suffix, createReadStream(source + suffix));
+    if (existsSync(source + suffix)) await replaceFile(target + suffix, Bun.file(source + suffix).stream());
   try {
     rewriteArchive(target, (key, value) => convertValue(key, value, from));
   } catch (error) {

@@ -29,7 +29,7 @@ export function checksumTree(root: string): string {
   const directories = [Buffer.from(root)];
   for (const directory of directories) {
     for (const name of readdirSync(directory, { encoding: "buffer" }).sort(Buffer.compare)) {
-      const path = Buffer.concat([directory, directory.equals(slash) ? Buffer.alloc(0) : slash, name]);
+      const path = Buffer.concat([directory, directory.at(-1) === slash[0] ? Buffer.alloc(0) : slash, name]);
       const stats = lstatSync(path);
       hasher.update(path.subarray(Buffer.byteLength(root)));
       hasher.update(`\0${stats.mode} ${stats.uid} ${stats.gid} ${describe(path, stats)}\0`);

@@ -23,12 +23,18 @@ test("each version changes as it would by itself, whichever of its neighbors cha
       written.close();
 
       rewriteArchive(path, (_key, value) =>
-        Buffer.from(value).includes("old") ? Buffer.from(Buffer.from(value).toString().replace("old", "renamed")) : value,
+        Buffer.from(value).includes("old")
+          ? Buffer.from(Buffer.from(value).toString().replace("old", "renamed"))
+          : value,
       );
       const read = new HistoryArchive(path, "cluster", forever);
-      const versions = read.versions({ key: "/a", limit: 100 }).map(({ value }) => value && Buffer.from(value).toString());
+      const versions = read
+        .versions({ key: "/a", limit: 100 })
+        .map(({ value }) => value && Buffer.from(value).toString());
       read.close();
-      const expected = ["old", ...texts].map((text) => (text === null ? undefined : text.replace("old", "renamed") + shared));
+      const expected = ["old", ...texts].map((text) =>
+        text === null ? undefined : text.replace("old", "renamed") + shared,
+      );
       expect(versions.toReversed()).toEqual(expected);
     }),
     { numRuns: 20 },
