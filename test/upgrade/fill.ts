@@ -36,6 +36,7 @@ const features: readonly Feature[] = [
   volumes.includedHostPaths,
   volumes.postgres,
   applications.deployments,
+  applications.publicHosts,
   applications.composeProjects,
   applications.storedVariables,
   histories.objectHistory,

@@ -131,10 +131,12 @@ const findVolumeFiles = ({ nodes }: Site): readonly string[] =>
   );
 
 async function untilNoFalseProblem(site: Site): Promise<void> {
+  // The first release could not back up bind mounts.
+  const isTrue = ({ code }: RootCauseProblem) => code === "VolumeNotInBackup" && !isSince(site.old, "bfdd4525");
   await until("agent status reports no false problem", async () => {
     const { stdout } = await site.run([agentPath, "status", "-o", "json"]);
     const problems = withConsequences<RootCauseProblem>(JSON.parse(stdout).problems);
-    expect(problems).toEqual([]);
+    expect(problems.filter((problem) => !isTrue(problem))).toEqual([]);
     return true;
   });
 }

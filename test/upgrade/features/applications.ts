@@ -1,5 +1,6 @@
 /** Applications of `agent deploy` and `agent compose`, with their routes, releases and variables. */
 import { expect } from "bun:test";
+import { X509Certificate } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isSince, paths, type Site, until } from "../site.ts";
@@ -7,7 +8,17 @@ import { defineFeature } from "./feature.ts";
 
 /** Waits until `host` serves `text` over HTTPS, with a certificate from the Ingress CA `ca`. */
 async function untilServed(site: Site, host: string, ca: string, text: string): Promise<void> {
-  const curl = ["curl", "-sS", "-m", "5", "--cacert", site.write(ca), `https://${host}/`];
+  const curl = [
+    "curl",
+    "-sS",
+    "-m",
+    "5",
+    "--cacert",
+    site.write(ca),
+    "--resolve",
+    `${host}:443:127.0.0.1`,
+    `https://${host}/`,
+  ];
   await until(`${host} serves ${text}`, async () => {
     expect(await site.must(curl)).toBe(`${text}\n`);
     return true;
@@ -15,6 +26,7 @@ async function untilServed(site: Site, host: string, ca: string, text: string): 
 }
 
 const ingressCa = (site: Site) => until("the Ingress CA exists", () => site.agent("certs ingress-ca"));
+const publicKeyOf = (pem: string) => new X509Certificate(pem).publicKey.export({ type: "spki", format: "pem" });
 const deployBlog = (site: Site, version: string) =>
   site.agent(`deploy blog --image server:1 --port 80 --volume /data --env VERSION=${version}`);
 const inBlog = (site: Site, script: string) => site.exec("default", "deployment/blog", script);
@@ -33,7 +45,8 @@ export const deployments = defineFeature({
   },
   async check(site, ca) {
     await untilServed(site, "blog.localhost", ca, "two");
-    expect(await ingressCa(site)).toBe(ca);
+    // The CA may have a new certificate, with name constraints.
+    expect(publicKeyOf(await ingressCa(site))).toBe(publicKeyOf(ca));
     expect(await inBlog(site, "cat /data/note")).toBe("post\n");
   },
   async use(site, ca) {
@@ -42,6 +55,22 @@ export const deployments = defineFeature({
     await deployBlog(site, "three");
     await untilServed(site, "blog.localhost", ca, "three");
     expect(await inBlog(site, "cat /data/note")).toBe("post\n");
+  },
+});
+
+export const publicHosts = defineFeature({
+  name: "a host in a public domain, with a certificate from the Ingress CA",
+  storedIn: "backup",
+  isLarge: true,
+  async create(site) {
+    if (isSince(site.old, "6773f193")) await site.agent("annotate ingressclass kubun kubun.dev/ca-domains=example.com");
+    await site.agent("deploy news --image server:1 --port 80 --host news.example.com --env VERSION=news");
+    const ca = await ingressCa(site);
+    await untilServed(site, "news.example.com", ca, "news");
+    return ca;
+  },
+  async check(site, ca) {
+    for (const each of [ca, await ingressCa(site)]) await untilServed(site, "news.example.com", each, "news");
   },
 });
 
