@@ -84,7 +84,9 @@ describe.skipIf(cannotRun(skipReason, noTool("etcd")))("a cluster of format 1", 
     // What an unconverted node would rename must stay as a user has written it since.
     await m3.must(["create", "configmap", "since"]);
     await m3.must(["annotate", "configmap", "since", "kubun.dev/ready-first=kept"]);
-    await (await upgrade(m1, "start")).started;
+    await (
+      await upgrade(m1, "start")
+    ).started;
     await expectConverted(m1, "before", "without-m3");
     expect(await m1.must(["get", "configmap", "since", "-o", "yaml"])).toContain("kubun.dev/ready-first: kept");
 
@@ -96,7 +98,9 @@ describe.skipIf(cannotRun(skipReason, noTool("etcd")))("a cluster of format 1", 
     const { stdout } = await run(["curl", "-sS", ...credentials, "https://127.0.0.1:6443/api/v1/nodes/late"]);
     expect(JSON.parse(stdout)).toMatchObject({ code: 503, message: expect.stringContaining("new binary on late") });
 
-    await (await upgrade(late, "join")).started;
+    await (
+      await upgrade(late, "join")
+    ).started;
     await untilHealthy(m1);
     for (const { dataDirectory } of [m1, m2, m3, early, late])
       await until("the former files are deleted", async () => !existsSync(join(dataDirectory, "conversion")));
@@ -113,7 +117,9 @@ describe.skipIf(cannotRun(skipReason, noTool("etcd")))("a cluster of format 1", 
     ]);
     await m1.start();
     await write(m1, "before");
-    await (await upgrade(m1, "start")).started;
+    await (
+      await upgrade(m1, "start")
+    ).started;
     await expectConverted(m1, "before");
     await untilHealthy(m1);
   });
@@ -131,7 +137,9 @@ describe.skipIf(cannotRun(skipReason, noTool("etcd")))("a cluster of format 1", 
     await mustRun(["cp", join(lost.dataDirectory, "encryption.keys"), m1.dataDirectory]);
     await withOld(lost, "reset", "--yes", "--data-dir", lost.dataDirectory);
     expect(readdirSync(join(m1.dataDirectory, "member")).join()).toContain(".snapshot");
-    await (await upgrade(m1, "start")).started;
+    await (
+      await upgrade(m1, "start")
+    ).started;
     await expectConverted(m1, "before");
   });
 
@@ -158,7 +166,9 @@ describe.skipIf(cannotRun(skipReason, noTool("etcd")))("a cluster of format 1", 
     rmSync(join(cwd, "conversion"), { recursive: true });
     await m1.start();
     await write(m1, "after-return");
-    await (await upgrade(m1, "start")).started;
+    await (
+      await upgrade(m1, "start")
+    ).started;
     await expectConverted(m1, "before", "after-return");
     await untilHealthy(m1);
   });

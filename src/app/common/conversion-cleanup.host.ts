@@ -23,7 +23,7 @@ export const conversionCleanup = defineHostComponent({
   start({ world, config, paths, runner, subprocesses, client }) {
     if (!existsSync(paths.conversion)) return completedOneShot;
     const isHealthy = async (): Promise<boolean> =>
-      (await subprocesses.componentsWith(runner)).every(({ state }) => state === "running") &&
+      (await subprocesses.componentsWith(runner)).every(({ state }) => state !== "starting" && state !== "backOff") &&
       (!hasKubelet(config) || isNodeReady(await client.get(resourceReferences.nodes, { name: config.nodeName })));
     let healthyRounds = 0;
     const cancel = repeat(world.clock, roundMs, async () => {
