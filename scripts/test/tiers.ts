@@ -67,6 +67,7 @@ export const tierRules: readonly Row[] = [
   ["test/e2e/scrub/*", "e2e", "binary", "fast restic"],
   ["test/e2e/{backup/{damage,hostile,one-node},{destructive,power}/commands}", "e2e", "binary", "fast restic"],
   ["test/e2e/backup/new-machine", "e2e", "binary", "restic", "faketime"],
+  ["test/upgrade/fixtures", "e2e", "binary", "restic", "faketime"],
   ["test/e2e/join", "e2e", "binary", "etcdctl"],
   ["test/e2e/replica-replacement", "e2e", "binary"],
   ["test/e2e/{upgrade-one-node,leave,nodes,workload,compose,ingress,pods,crash,reset,snapshot}", "e2e", "binary"],

@@ -30,7 +30,7 @@ const webhookPort = 9099;
 export const webhookUrl = `http://${gatewayAddress}:${webhookPort}`;
 
 export const until = <T>(what: string, probe: () => Promise<T | undefined | false>): Promise<T> =>
-  eventually(what, probe, 90_000);
+  eventually(what, probe, 120_000);
 
 /** The commits in the order of history. A feature's `since` is one of them. */
 const chronology = ["aa6c4204", "3dbbe6f3", "bfdd4525", "3df04795", "6773f193"] as const;
@@ -118,7 +118,8 @@ export class Site implements AsyncDisposable {
   /** Runs a command on the first machine, as the administrator of the cluster. */
   run(command: readonly string[], options: RunOptions = {}): Promise<RunResult> {
     const env = { KUBECONFIG: this.first.kubeconfig };
-    return run(this.#on(this.#segment.machines[0]!, command), { env, ...options });
+    // In this repository, a release would record the Git commit and remote.
+    return run(this.#on(this.#segment.machines[0]!, command), { env, cwd: "/mnt", ...options });
   }
 
   /** Throws with the output if the command fails. */

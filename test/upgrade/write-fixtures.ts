@@ -15,8 +15,8 @@ import { fill } from "./fill.ts";
 import { fixturePath, type FixtureRecording } from "./fixtures.ts";
 import { paths, Site } from "./site.ts";
 
-/** Copies of the binary and reserved disk space, which a node creates again. */
-const omitted = ["data/runtime/bin", "data/member/reserve"];
+/** A node creates these again: copies of the binary, reserved disk space, and the identities of this machine's disks. */
+const omitted = ["data/runtime/bin", "data/member/reserve", "data/kubelet/file-systems.json*"];
 
 async function writeFixture(old: OldCommit): Promise<void> {
   await using site = await Site.create(old);

@@ -36,7 +36,8 @@ export const deployments = defineFeature({
   storedIn: "backup",
   isLarge: true,
   async create(site) {
-    await deployBlog(site, "one");
+    // On a busy machine, the first release mistakes a slow claim for a problem, and asks to be run again.
+    await until("the blog is deployed", () => deployBlog(site, "one"));
     await inBlog(site, "echo post > /data/note");
     await deployBlog(site, "two");
     const ca = await ingressCa(site);
@@ -64,7 +65,8 @@ export const publicHosts = defineFeature({
   isLarge: true,
   async create(site) {
     if (isSince(site.old, "6773f193")) await site.agent("annotate ingressclass kubun kubun.dev/ca-domains=example.com");
-    await site.agent("deploy news --image server:1 --port 80 --host news.example.com --env VERSION=news");
+    const deploy = "deploy news --image server:1 --port 80 --host news.example.com --env VERSION=news";
+    await until("the news are deployed", () => site.agent(deploy));
     const ca = await ingressCa(site);
     await untilServed(site, "news.example.com", ca, "news");
     return ca;
@@ -124,7 +126,7 @@ export const composeProjects = defineFeature({
     mkdirSync(join(paths.project, "uploads"), { recursive: true });
     for (const version of ["one", "two"]) {
       writeProject(version);
-      await compose(site, "up --wait");
+      await until("the project is up", () => compose(site, "up --wait"));
     }
     await composeExec(site, "store", `for path in ${mounts.join(" ")}; do echo $path > $path/note; done`);
     const ca = await ingressCa(site);

@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { mustRun } from "#scripts/run.ts";
 import { testDirectory } from "../../support/test-directory.ts";
-import { type Site, tinyImage } from "../site.ts";
+import { type Site, tinyImage, until } from "../site.ts";
 import { createRobot } from "./credentials.ts";
 import { defineFeature } from "./feature.ts";
 
@@ -58,6 +58,6 @@ export const pushedImages = defineFeature({
   },
   async check(site, { token, digest }) {
     await expectImage(site, pushedImage);
-    expect(await digestAt(site, token)).toBe(digest);
+    expect(await until("the registry has the image", () => digestAt(site, token))).toBe(digest);
   },
 });

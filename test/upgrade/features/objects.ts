@@ -30,6 +30,8 @@ async function readContents(site: Site): Promise<Record<string, object>> {
 export async function findUnknownKeys(site: Site): Promise<readonly string[]> {
   const names = readFileSync("docs/reference/public-names.txt", "utf8");
   const known = [...names.matchAll(/^key (\S+)/gm)].map(([, key]) => key!);
+  // Users wrote this one, and the changelog tells them what replaces it.
+  known.push("local.kubun.dev/failover-after");
   const isKnown = (key: string) => known.some((each) => (each.endsWith("/") ? key.startsWith(each) : key === each));
   const unknown: string[] = [];
   for (const object of await site.list(`${compared},pods,nodes,ingressclasses,storageclasses,clusterrolebindings -A`)) {
