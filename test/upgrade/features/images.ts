@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { mustRun } from "#scripts/run.ts";
 import { testDirectory } from "../../support/test-directory.ts";
-import { type Site, tinyImage, until } from "../site.ts";
+import { isSince, type Site, tinyImage, until } from "../site.ts";
 import { createRobot } from "./credentials.ts";
 import { defineFeature } from "./feature.ts";
 
@@ -41,8 +41,8 @@ export const loadedImages = defineFeature({
 const pushedImage = "kubun.local/team/tool:1";
 const pushedUrl = "docker://127.0.0.1:6443/team/tool:1";
 
-const digestAt = (site: Site, token: string) =>
-  site.must(["skopeo", "inspect", "--tls-verify=false", `--creds=token:${token}`, "--format={{.Digest}}", pushedUrl]);
+const inspect = (site: Site, token: string, ...flags: readonly string[]) =>
+  site.must(["skopeo", "inspect", "--tls-verify=false", `--creds=token:${token}`, "--raw", ...flags, pushedUrl]);
 
 export const pushedImages = defineFeature({
   name: "a pushed image",
@@ -54,10 +54,12 @@ export const pushedImages = defineFeature({
     const token = await createRobot(site, "ci", "kubun:image-pusher");
     const archive = `docker-archive:${await writeTinyImage(pushedImage)}`;
     await site.must(["skopeo", "copy", "--dest-tls-verify=false", `--dest-creds=token:${token}`, archive, pushedUrl]);
-    return { token, digest: await digestAt(site, token) };
+    return { token, manifest: await inspect(site, token), config: await inspect(site, token, "--config") };
   },
-  async check(site, { token, digest }) {
+  async check(site, { token, manifest, config }, source) {
     await expectImage(site, pushedImage);
-    expect(await until("the registry has the image", () => digestAt(site, token))).toBe(digest);
+    expect(await until("the registry has the image", () => inspect(site, token, "--config"))).toBe(config);
+    // The earlier backups do not contain the manifest.
+    if (source !== "backup" || isSince(site.old, "3df04795")) expect(await inspect(site, token)).toBe(manifest);
   },
 });
