@@ -98,6 +98,7 @@ async function save(site: Site): Promise<readonly string[]> {
     const backup = await until("the backup is complete", async () =>
       (await site.list<Backup>("backups.kubun.dev")).find(isNew),
     );
+    await site.agent("backup verify", backup.metadata.name);
     names.push(backup.metadata.name);
   };
   writeFileSync(paths.password, "correct horse");
@@ -107,7 +108,6 @@ async function save(site: Site): Promise<readonly string[]> {
     "0 3 29 2 *",
   );
   await addName();
-  await site.agent("backup verify");
   if (site.nodes.length > 1) {
     await site.agent(`backup create --to nodes --password-file ${paths.password}`);
     await addName();
