@@ -8,6 +8,7 @@ import { isUnreadable } from "#apiserver/encryption/index.ts";
 import type { World } from "#lib/base/index.ts";
 import type { Compare, KeyValue, Op, Storage } from "#store/mvcc/index.ts";
 import { convertApplications, isOfApplication } from "./steps/applications.ts";
+import { convertCaDomains, isOfIngressCa } from "./steps/ca-domains.ts";
 import { conversionKey, encodeConversionRecord, type StoreConversion } from "./store-record.ts";
 import { convertValue, isPlainObjectValue, recordPrefix } from "./values.ts";
 
@@ -33,13 +34,14 @@ export async function convertObjects(world: World, conversion: StoreConversion):
   for await (const page of pagesOf(storage, registryPrefix)) {
     for (const kv of page.filter(({ value }) => isPlainObjectValue(value))) {
       const object = decodeStoredObject({ value: kv.value, revision: kv.modRevision });
-      if (isOfApplication(object)) related.set(object, kv);
+      if (isOfApplication(object) || isOfIngressCa(object)) related.set(object, kv);
       if (object.metadata.annotations?.["local.kubun.dev/failover-after"] !== undefined)
         world.log.warn('a volume no longer fails over from backups; run "agent volume move --replicate"', {
           key: kv.key,
         });
     }
   }
+  convertCaDomains([...related.keys()].filter(isOfIngressCa));
   const added = convertApplications([...related.keys()], world);
   for (const [object, kv] of related) await replace(conversion, kv, encodeStoredObject(object));
   for (const secret of added) {
@@ -63,7 +65,7 @@ async function convertPage(conversion: StoreConversion, page: readonly KeyValue[
   await Promise.all(page.map((kv) => replace(conversion, kv, convertValue(kv.key, kv.value, conversion.from))));
 }
 
-/** A failed comparison means that another server has written the same. */
+/** A failed comparison means that another server has been faster. */
 async function replace(
   { storage, unchanged }: StoreConversion,
   { key, modRevision, lease, value: before }: Pick<KeyValue, "key" | "modRevision" | "lease" | "value">,

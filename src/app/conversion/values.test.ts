@@ -1,10 +1,13 @@
 import { expect, test } from "bun:test";
+import { releaseContextOf } from "#features/compose/api/run/application.ts";
+import type { KubeObject } from "#api/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { convertApplications } from "./steps/applications.ts";
+import { convertCaDomains, isOfIngressCa } from "./steps/ca-domains.ts";
 import { convertObject, convertValue } from "./values.ts";
 
-const text = (value) => Buffer.from(value).toString();
-const converted = (object) => {
+const text = (value: Uint8Array) => Buffer.from(value).toString();
+const converted = <T>(object: T) => {
   convertObject(object, 1);
   return object;
 };
@@ -35,13 +38,13 @@ test.each([
 });
 
 test("an integer above 2^53 keeps its digits", () => {
-  const json = (name) =>
+  const json = (name: string) =>
     `{"apiVersion":"a.b/v1","kind":"A","metadata":{"labels":{"kubun.dev/${name}":""}},"spec":{"n":9007199254740993}}`;
   expect(text(convertValue("/registry/a.b/as/a", Buffer.from(json("automatic")), 1))).toBe(json("auto-created"));
 });
 
 test("an annotation is renamed in templates, in managedFields and in the last applied configuration", () => {
-  const objectWith = (name, option) => {
+  const objectWith = (name: string, option: string) => {
     const template = { metadata: { annotations: { "container.kubun.dev/web": `{"${option}":3}` } } };
     const annotations = { [name]: "true" };
     const applied = JSON.stringify({ metadata: { annotations } });
@@ -59,7 +62,7 @@ test("an annotation is renamed in templates, in managedFields and in the last ap
 });
 
 test("a NodePool keeps its finalizer, and its manager keeps the renamed field", () => {
-  const poolWith = (finalizer, field) => ({
+  const poolWith = (finalizer: string, field: string) => ({
     apiVersion: "kubun.dev/v1alpha1",
     kind: "NodePool",
     metadata: {
@@ -82,12 +85,12 @@ test("a NodePool keeps its finalizer, and its manager keeps the renamed field", 
 
 test("a failover that was under way never replaces files that have come back", () => {
   const restore = { apiVersion: "kubun.dev/v1alpha1", kind: "Restore", metadata: {}, spec: { when: "NodeLost" } };
-  expect(converted(restore).spec).toEqual({ policy: "Missing" });
+  expect(converted<{ spec: object }>(restore).spec).toEqual({ policy: "Missing" });
 });
 
 test("a rollback keeps winning over the image that it has left, but not over a later one", () => {
   const loadedAt = "2027-01-02T10:00:00Z";
-  const image = (reference, digest) => ({
+  const image = (reference: string, digest: string) => ({
     kind: "ClusterImage",
     metadata: { annotations: { "kubun.dev/loaded-at": loadedAt } },
     spec: { reference, digest },
@@ -105,30 +108,45 @@ test("a rollback keeps winning over the image that it has left, but not over a l
   ]);
 });
 
-test("a project's directory and node move to its settings, once", () => {
-  const annotation = "compose.kubun.dev/host-checkout";
-  const labels = { "compose.kubun.dev/project": "my_shop" };
-  const terms = [{ matchFields: [{ values: ["m2"] }] }];
-  const affinity = { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: terms } } };
-  const workload = (contentHashes) => ({
-    apiVersion: "apps/v1",
-    kind: "Deployment",
-    metadata: {
-      namespace: "a",
-      labels,
-      annotations: { [annotation]: JSON.stringify({ directory: "/srv", contentHashes }) },
-    },
-    spec: { template: { spec: { affinity } } },
-  });
-  const release = {
+test.each(["shop", "my_shop", "1st", "a".repeat(63)])(
+  "the directory and node of %s move to its settings",
+  (project) => {
+    const annotation = "compose.kubun.dev/host-checkout";
+    const labels = { "compose.kubun.dev/project": project };
+    const terms = [{ matchFields: [{ values: ["m2"] }] }];
+    const affinity = { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: terms } } };
+    const workload = (contentHashes: object) => ({
+      apiVersion: "apps/v1",
+      kind: "Deployment",
+      metadata: {
+        namespace: "a",
+        labels,
+        annotations: { [annotation]: JSON.stringify({ directory: "/srv", contentHashes }) },
+      },
+      spec: { template: { spec: { affinity } } },
+    });
+    const added = convertApplications([workload({ a: "1" }), workload({ b: "2" })], createFakeWorld());
+    const { application } = releaseContextOf({ project } as never);
+    expect(added.map(({ metadata }) => [metadata.name, JSON.parse(metadata.annotations![annotation]!)])).toEqual([
+      [`${application}.settings`, { node: "m2", directory: "/srv", contentHashes: { a: "1", b: "2" } }],
+    ]);
+  },
+);
+
+test("the Ingress CA keeps signing for the public hosts that it has signed for, and for no others", () => {
+  const secret = (issuer: string, hosts: string) => ({
     kind: "Secret",
-    metadata: { namespace: "a", labels: { "kubun.dev/release-of": "compose-my-shop-x1" } },
-    data: { manifests: btoa(JSON.stringify([{ metadata: { labels } }])) },
-  };
-  const objects = [workload({ a: "1" }), workload({ b: "2" }), release];
-  const added = convertApplications(objects, createFakeWorld());
-  expect(added.map(({ metadata }) => [metadata.name, JSON.parse(metadata.annotations[annotation])])).toEqual([
-    ["compose-my-shop-x1.settings", { node: "m2", directory: "/srv", contentHashes: { a: "1", b: "2" } }],
+    metadata: { annotations: { "kubun.dev/issuer": issuer, "kubun.dev/hosts": hosts } },
+  });
+  const own: KubeObject = { kind: "IngressClass", metadata: { name: "kubun" } };
+  const other: KubeObject = { kind: "IngressClass", metadata: { name: "nginx" } };
+  const objects = [
+    ...[own, other, secret("acme", "acme.example.org")],
+    ...[secret("cluster", "nas.example.com,*.apps.example.net"), secret("cluster", "shop.localhost,*.com,a b")],
+  ];
+  convertCaDomains(objects.filter(isOfIngressCa));
+  expect([own.metadata.annotations, other.metadata.annotations]).toEqual([
+    { "kubun.dev/ca-domains": "apps.example.net,nas.example.com" },
+    undefined,
   ]);
-  expect(convertApplications([...objects, ...added], createFakeWorld())).toEqual([]);
 });

@@ -12,6 +12,7 @@ const names: ReadonlyMap<string, string> = new Map([
   ["kubun.dev/image-id", "kubun.dev/image-ids"],
   ["kubun.dev/machines", "kubun.dev/machine-cleanup"],
   ["kubun.dev/on-loopback", "kubun.dev/publish-on-loopback"],
+  ["kubun.dev/proxy-protocol-from", "kubun.dev/proxy-protocol-trusted-cidrs"],
   ["kubun.dev/ready-first", "kubun.dev/prefer-ready-endpoints"],
   ["kubun.dev/segments", "kubun.dev/network-segments"],
   ["kubun.dev/shared-folders", "kubun.dev/shared-directories"],

@@ -1,11 +1,12 @@
 /** What `agent compose` and `agent deploy` keep beside an application's workloads. */
 import * as v from "valibot";
-import { composeProjectLabel, decodeSecretText, encodeSecretText, releaseOfLabel } from "#api/application/index.ts";
-import { formatTime, type KubeObject, loadedAtAnnotation, parseTime, podTemplateOf } from "#api/index.ts";
+import { composeProjectLabel, encodeSecretText } from "#api/application/index.ts";
+import { fnv1a32, formatTime, type KubeObject, loadedAtAnnotation, parseTime, podTemplateOf } from "#api/index.ts";
 import type { World } from "#lib/base/index.ts";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import { editJson, objectsAt } from "../rename.ts";
 
+const nameLengthMax = 45;
 const checkoutAnnotation = "compose.kubun.dev/host-checkout";
 
 /** A deployment removes only the fields that its own field manager has set. */
@@ -19,19 +20,20 @@ export function convertFieldManagers({ metadata }: KubeObject): void {
 }
 
 /** Reports whether `convertApplications` needs the object. */
-export const isOfApplication = ({ kind, metadata: { name = "", labels, annotations } }: KubeObject): boolean =>
+export const isOfApplication = ({ kind, metadata: { name = "", annotations } }: KubeObject): boolean =>
   kind === "ClusterImage" ||
   (kind === "ConfigMap" && name.endsWith(".images")) ||
-  (kind === "Secret" && (labels?.[releaseOfLabel] !== undefined || name.endsWith(".settings"))) ||
   annotations?.[checkoutAnnotation] !== undefined;
 
-/** Changes objects in place, and returns those that it adds. */
+/** Changes objects in place, and returns the Secrets to create unless they exist. */
 export function convertApplications(objects: readonly KubeObject[], world: Pick<World, "clock" | "random">) {
   const images = objects.filter(({ kind }) => kind === "ClusterImage");
   for (const object of objects) if (object.kind === "ConfigMap") convertImagePins(object, images);
-  return [...Map.groupBy(objects, ({ metadata }) => metadata.namespace).values()].flatMap((ofNamespace) =>
-    settingsFor(ofNamespace, world),
+  const projects = Map.groupBy(
+    objects.filter(({ metadata }) => metadata.labels?.[composeProjectLabel] !== undefined),
+    ({ metadata }) => `${metadata.namespace}/${metadata.labels![composeProjectLabel]}`,
   );
+  return [...projects.values()].flatMap((each): readonly KubeObject[] => settingsFor(each, world));
 }
 
 /** A pin wins over the image that was newest when it was set. It names that image by the time of its load. */
@@ -60,36 +62,29 @@ function convertImagePins(configMap: KubeObject, images: readonly KubeObject[]):
 }
 
 /** The directory that a project was deployed from moves from its workloads to its settings, together with its node. */
-function settingsFor(objects: readonly KubeObject[], { clock, random }: Pick<World, "clock" | "random">) {
-  const releases = objects.filter(({ kind, metadata }) => kind === "Secret" && metadata.labels?.[releaseOfLabel]);
-  return [...Map.groupBy(releases, ({ metadata }) => metadata.labels![releaseOfLabel]!)].flatMap(
-    ([application, [release]]): readonly KubeObject[] => {
-      const name = `${application}.settings`;
-      const project = projectOf(release);
-      const checkouts = objects
-        .filter(({ metadata }) => project !== undefined && metadata.labels?.[composeProjectLabel] === project)
-        .flatMap(checkoutOf);
-      const [first] = checkouts;
-      if (first === undefined || objects.some(({ metadata }) => metadata.name === name)) return [];
-      const contentHashes = Object.fromEntries(checkouts.flatMap((each) => Object.entries(each.contentHashes)));
-      const metadata = {
-        name,
-        namespace: release.metadata.namespace,
-        uid: random.uuid(),
-        creationTimestamp: formatTime(clock.now()),
-        annotations: { [checkoutAnnotation]: JSON.stringify({ ...first, contentHashes }) },
-      };
-      const data = { key: encodeSecretText(random.bytes(32).toHex()), removedRoutes: encodeSecretText("[]") };
-      const secret = { apiVersion: "v1", kind: "Secret", metadata, data, type: "Opaque" };
-      return [secret];
-    },
-  );
+function settingsFor(workloads: readonly KubeObject[], { clock, random }: Pick<World, "clock" | "random">) {
+  const checkouts = workloads.flatMap(checkoutOf);
+  if (checkouts.length === 0) return [];
+  const { namespace, labels } = workloads[0]!.metadata;
+  const contentHashes = Object.fromEntries(checkouts.flatMap((each) => Object.entries(each.contentHashes)));
+  const metadata = {
+    name: `compose-${applicationNameOf(labels![composeProjectLabel]!)}.settings`,
+    namespace,
+    uid: random.uuid(),
+    creationTimestamp: formatTime(clock.now()),
+    annotations: { [checkoutAnnotation]: JSON.stringify({ ...checkouts[0], contentHashes }) },
+  };
+  const data = { key: encodeSecretText(random.bytes(32).toHex()), removedRoutes: encodeSecretText("[]") };
+  return [{ apiVersion: "v1", kind: "Secret", metadata, data, type: "Opaque" }];
 }
 
-function projectOf(release: KubeObject): unknown {
-  const [{ manifests } = {}] = objectsAt(release, ["data"]);
-  const labels = objectsAt(parse(decodeSecretText(String(manifests ?? ""))), ["*", "metadata", "labels"]);
-  return labels.find((each) => composeProjectLabel in each)?.[composeProjectLabel];
+/** Matches `releaseContextOf` of Compose in format 3. */
+function applicationNameOf(project: string): string {
+  const hash = fnv1a32(JSON.stringify(project)).toString(36);
+  const words = project.toLowerCase().replace(/[^a-z0-9]+/g, "-");
+  const whole = /^[a-z]/.test(words) ? words : `x${words}`;
+  const label = whole.length <= nameLengthMax ? whole : `${whole.slice(0, nameLengthMax - 8)}-${hash}`;
+  return label === project ? label : `${label}-${hash}`;
 }
 
 function checkoutOf(workload: KubeObject) {
