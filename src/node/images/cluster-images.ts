@@ -696,7 +696,14 @@ export class ClusterImages {
     const annotations = { [loadedAtAnnotation]: new Date(world.clock.now()).toISOString() };
     return this.#writeAndObserve(async () => {
       const old = isRestore ? await undefinedIfNotFound(client.get(clusterImages, { name })) : undefined;
-      if (old?.spec.digest !== spec.digest) return upsertClusterImage(client, { spec, annotations });
+      if (old?.spec.digest !== spec.digest) {
+        // A backup may hold the image with another manifest. The registry then serves that one.
+        const isPushed = old?.spec.id === spec.id && old.spec.pushedDigest !== undefined;
+        return upsertClusterImage(client, {
+          spec: isPushed ? { ...spec, pushedDigest: spec.digest } : spec,
+          annotations,
+        });
+      }
       // A restore is not a new load, so the image keeps its time and the digest under which it was pushed.
       return upsertClusterImage(client, {
         spec: { ...old.spec, ...spec },
