@@ -1,16 +1,14 @@
 /** Opens the small clusters in test/testdata/releases with the current binary. This needs no old binary. */
 import { describe, expect, test } from "bun:test";
-import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type OldCommit, releasedCommits } from "#scripts/released-commits.ts";
 import { mustRun } from "#scripts/run.ts";
 import { skipReason } from "../e2e/harness.ts";
 import { MovableClock } from "../support/movable-clock.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
-import { testDirectory } from "../support/test-directory.ts";
 import type { Source } from "./features/feature.ts";
 import { featuresOf } from "./fill.ts";
-import { fixturePath, type FixtureRecording } from "./fixtures.ts";
+import { type FixtureRecording, unpackFixture } from "./fixtures.ts";
 import { hashFiles, restoreBackup, restoreSnapshot } from "./restore.ts";
 import { paths, Site } from "./site.ts";
 
@@ -36,9 +34,7 @@ async function checkFixture(
   source: Source,
   open: (site: Site, data: string) => Promise<void>,
 ): Promise<void> {
-  const cwd = testDirectory();
-  await Bun.write(join(cwd, "archive.tar"), Bun.zstdDecompressSync(readFileSync(fixturePath(old))));
-  await mustRun(["tar", "--numeric-owner", "--xattrs", "--xattrs-include=*", "-xf", "archive.tar"], { cwd });
+  const cwd = await unpackFixture(old);
   const recording: FixtureRecording = await Bun.file(join(cwd, "recording.json")).json();
 
   // The nodes run a minute after the old node has stopped, so no certificate, token or history ever expires.

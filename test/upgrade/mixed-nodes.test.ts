@@ -13,43 +13,46 @@ import { withConsequences } from "../support/problems.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
 import { testDirectory } from "../support/test-directory.ts";
 
-const oldPath = oldBinaryPath(releasedCommits[0]);
-const until = (what, probe) => eventually(what, probe, 120_000);
+const oldPath = oldBinaryPath(releasedCommits[0]!);
+const until = (what: string, probe: () => Promise<unknown>) => eventually(what, probe, 120_000);
 
-const nodeOf = (name, number, flags = []) =>
+const nodeOf = (name: string, number: number, flags: string[] = []) =>
   new Cluster(["--node-name", name, "--runtime", "simulated", "--disable", "proxy,dns,ingress", ...flags], {
     bind: `127.0.0.${number}`,
     binary: oldPath,
   });
 
-const withOld = (node, ...words) => mustRun([oldPath, ...words], { env: { KUBECONFIG: node.kubeconfig } });
+const withOld = (node: Cluster, ...words: string[]) =>
+  mustRun([oldPath, ...words], { env: { KUBECONFIG: node.kubeconfig } });
 
 /** Returns the start, which may wait for other nodes. */
-async function upgrade(node, command) {
+async function upgrade(node: Cluster, command: "start" | "join") {
   await node.stop();
   node.binary = agentPath;
   return { started: node[command]() };
 }
 
-async function problemsOf(node) {
+type Problem = { code: string; detail: string; consequences?: Problem[] };
+
+async function problemsOf(node: Cluster) {
   const { stdout } = await node.cli(["status", "-o", "json", "--data-dir", node.dataDirectory]);
-  return withConsequences(JSON.parse(stdout).problems);
+  return withConsequences<Problem>(JSON.parse(stdout).problems);
 }
 
-const untilHealthy = (node) =>
+const untilHealthy = (node: Cluster) =>
   until("there is no problem", async () => {
     expect(await problemsOf(node)).toEqual([]);
     return true;
   });
 
 /** Creates a Secret, and a Service with an annotation that has a new name. */
-async function write(node, name) {
+async function write(node: Cluster, name: string) {
   await until(`${name} is written`, () => node.must(["create", "secret", "generic", name, "--from-literal=a=b"]));
   await node.must(["create", "service", "externalname", name, "--external-name=db.example"]);
   await node.must(["annotate", "service", name, "kubun.dev/ready-first=true"]);
 }
 
-async function expectConverted(node, ...names) {
+async function expectConverted(node: Cluster, ...names: string[]) {
   for (const name of names) {
     expect(await node.must(["get", "secret", name, "-o", "jsonpath={.data.a}"])).toBe(btoa("b"));
     const annotations = await node.must(["get", "service", name, "-o", "jsonpath={.metadata.annotations}"]);
@@ -108,9 +111,9 @@ describe.skipIf(cannotRun(skipReason, noTool("etcd")))("a cluster of format 1", 
 
   test("is converted in an external etcd", async () => {
     await using certificates = await createTestCertificates();
-    const file = (name) => certificates.file(name);
+    const file = (name: Parameters<typeof certificates.file>[0]) => certificates.file(name);
     const tls = { cert: file("server.pem"), key: file("server.key"), clientCa: file("ca.pem") };
-    await using etcd = await EtcdProcess.start({ binary: cachedTool("etcd"), tls });
+    await using etcd = await EtcdProcess.start({ binary: cachedTool("etcd")!, tls });
     await using m1 = nodeOf("m1", 1, [
       ...["--datastore-endpoint", etcd.endpoint, "--datastore-cafile", file("ca.pem")],
       ...["--datastore-certfile", file("client.pem"), "--datastore-keyfile", file("client.key")],

@@ -10,8 +10,8 @@ import { rewriteMember } from "./rewrite-member.ts";
 
 const directory = "/member";
 const world = { ...createFakeWorld(), clock: systemClock };
-const put = (key, text) => ({ type: "put", key, value: Buffer.from(text) }) as const;
-const convert = (key, value) => (key === "kept" ? value : Buffer.from(`new ${Buffer.from(value)}`));
+const put = (key: string, text: string) => ({ type: "put", key, value: Buffer.from(text) }) as const;
+const convert = (key: string, value: Uint8Array) => (key === "kept" ? value : Buffer.from(`new ${Buffer.from(value)}`));
 
 /** Returns a member whose snapshot has the keys `kept` and `base`, and whose log is longer than one frame of a rewrite. */
 async function filledMember() {
@@ -20,7 +20,7 @@ async function filledMember() {
   const kvs = ["base", "kept"].map((key) => ({ key, value: Buffer.from("0"), ...stamps }));
   await restoreMember({ world, disk, directory, revision: 5, kvs, leases: [] });
   const member = await openMember({ world, disk, directory, onFatal: () => {} });
-  const swap = (storage: Storage, from, to) =>
+  const swap = (storage: Storage, from: string, to: string) =>
     storage.txn({
       compare: [{ key: "swapped", target: "value", result: "=", value: Buffer.from(from) }],
       success: [{ type: "txn", compare: [], success: [put("swapped", to)], failure: [] }],
@@ -38,7 +38,7 @@ async function filledMember() {
   return disk;
 }
 
-const contentsOf = async (disk) => {
+const contentsOf = async (disk: FaultyDisk) => {
   const { store, ...rest } = await readMember({ disk, directory });
   return { ...rest, revision: store.revision, kvs: store.range({ key: "\0", rangeEnd: "\0" }).kvs };
 };
@@ -50,7 +50,7 @@ test("values change in the snapshot, the log and its comparisons, and all else s
   await rewriteMember({ world, disk, directory, convert });
 
   const durable = disk.crash();
-  const asText = (kv) => ({ ...kv, value: Buffer.from(kv.value).toString() });
+  const asText = (kv: { value: Uint8Array }) => ({ ...kv, value: Buffer.from(kv.value).toString() });
   const after = await contentsOf(durable);
   expect({ ...after, kvs: after.kvs.map(asText) }).toEqual({
     ...before,
