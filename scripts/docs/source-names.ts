@@ -29,7 +29,8 @@ const schemaCall = /\bv\.(object|strictObject|looseObject)\(/;
 /** Yields lines of the form `CATEGORY NAME`, with duplicates. */
 export function* scanSourceNames(): Iterable<string> {
   for (const file of new Bun.Glob("{src,cmd}/**/*.ts").scanSync()) {
-    if (file.endsWith(".test.ts")) continue;
+    // The conversion spells the names that are gone.
+    if (file.endsWith(".test.ts") || file.startsWith("src/app/conversion/")) continue;
     const text = readFileSync(file, "utf8");
     const patterns = {
       ...(/kubun/i.test(text) && literalPatterns),
