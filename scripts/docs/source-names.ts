@@ -24,13 +24,15 @@ const publicInterfaces: Readonly<Record<string, RegExp>> = {
   "x-kubun": /compose.* (Project|Service|Volume)Extension$/,
 };
 
+/** These spell names that are gone. */
+const formerNameFiles = /^src\/app\/conversion\/(store|steps\/(annotations|node-files))\.ts$/;
+
 const schemaCall = /\bv\.(object|strictObject|looseObject)\(/;
 
 /** Yields lines of the form `CATEGORY NAME`, with duplicates. */
 export function* scanSourceNames(): Iterable<string> {
   for (const file of new Bun.Glob("{src,cmd}/**/*.ts").scanSync()) {
-    // The conversion spells the names that are gone.
-    if (file.endsWith(".test.ts") || file.startsWith("src/app/conversion/")) continue;
+    if (file.endsWith(".test.ts") || formerNameFiles.test(file)) continue;
     const text = readFileSync(file, "utf8");
     const patterns = {
       ...(/kubun/i.test(text) && literalPatterns),
