@@ -51,8 +51,14 @@ for (const old of releasedCommits.filter(({ format }) => format < 3)) {
       };
 
       await machine.must("systemctl", "stop", "kubun");
+      if (old.format === 2) {
+        // Another new build has installed itself, and has then failed to convert the node.
+        await machine.must("cp", oldBinary, "/var/lib/kubun/agent.previous");
+        await machine.must("sh", "-c", `(cat ${agentPath}; echo) > /usr/local/bin/agent`);
+      }
       await machine.must(agentPath, "install", "--no-check");
       await machine.must("cmp", agentPath, "/usr/local/bin/agent");
+      await machine.must("cmp", oldBinary, "/var/lib/kubun/agent.previous");
       await expectApplication();
       const config = Bun.YAML.parse(await machine.must("cat", "/etc/kubun/config.yaml")) as Record<string, unknown>;
       expect(Object.fromEntries(Object.entries(config).map(([key, value]) => [key, String(value)]))).toEqual(

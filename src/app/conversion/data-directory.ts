@@ -1,6 +1,7 @@
 /** Converts a stopped node's data directory. `state.ts` shows the files that make each step repeatable. */
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
+import { copyBinary, inspectBinary } from "#cluster/upgrade/io.ts";
 import { errorMessage, formatBytes, isJsonObject, UnreadableFormatError, type World } from "#lib/base/index.ts";
 import { makeDirectorySync, renameDurablySync, replaceFileSync, statFileSystem } from "#lib/base/io.ts";
 import { listeningProcessOf, notifySystemd, removeTreeDurablySync, trySystemCall } from "#lib/linux/io.ts";
@@ -58,6 +59,12 @@ export function previewNodeFile(paths: DataPaths): NodeFile | undefined {
   const files = planFiles(paths, from);
   checkSpace(paths, files);
   return parseNodeFile(paths.node, files.get("node.json")!);
+}
+
+/** Only the former binary can open the data if its conversion is refused. A repeated installation must not replace it. */
+export async function keepFormerBinary(installed: string, paths: DataPaths): Promise<void> {
+  if (!existsSync(installed) || readOldFormat(paths) === undefined) return;
+  await inspectBinary(installed, convertedFormat).catch(() => copyBinary(installed, paths.previousBinary));
 }
 
 /** Returns the new text of each JSON file that changes, by relative path. `node.json` is first. */
@@ -131,7 +138,7 @@ async function stage(
   } catch (cause) {
     removeTreeDurablySync(stagingOf(paths));
     if (cause instanceof UnreadableFormatError || cause instanceof ConfigError) throw cause;
-    const remedy = `If other servers have the store, move ${paths.member} out of the data directory. Otherwise, fix this with the former binary`;
+    const remedy = `If other servers have the store, move ${paths.member} out of the data directory. Otherwise, fix this with the former binary, which "agent install" saves as ${paths.previousBinary}`;
     throw refusal(paths, errorMessage(cause), remedy, cause);
   }
   renameDurablySync(stagingOf(paths), paths.conversion);

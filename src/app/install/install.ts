@@ -24,8 +24,9 @@ import { readConfigFile } from "../config/user-files/config-file.ts";
 import { existingClusterError, planRejoin } from "../maintenance/rejoin-plan.ts";
 import { aliasPathOf, createAlias } from "./command-alias.ts";
 import { formatJoinOverride, formatUnit, installedFiles, joinFilePaths, unitBinaryPath } from "./unit.ts";
-import { previewNodeFile } from "../conversion/data-directory.ts";
-import { needsConversion, readConversionState } from "../conversion/state.ts";
+import { keepFormerBinary, previewNodeFile } from "../conversion/data-directory.ts";
+import { readConversionState } from "../conversion/state.ts";
+import { convertSettings } from "../conversion/steps/settings.ts";
 
 export interface InstallRequest {
   /** The `agent up` and `agent join` flags. They are merged into the settings of an earlier installation. */
@@ -65,7 +66,10 @@ export function checkCanInstall(): void {
 /** Plans the installation without changing anything. Throws ConfigError if it is not possible. */
 export async function planInstallation(request: InstallRequest): Promise<InstallationPlan> {
   checkCanInstall();
-  const saved = existsSync(installedFiles.config) ? readConfigFile(installedFiles.config) : undefined;
+  const savedText = existsSync(installedFiles.config)
+    ? convertSettings(readFileSync(installedFiles.config, "utf8"))
+    : undefined;
+  const saved = savedText === undefined ? undefined : readConfigFile(installedFiles.config, savedText);
   const settings = mergeSettings(saved ?? {}, request.settings);
   const config = resolveConfig(settings);
   const paths = dataPaths(config.dataDirectory);
@@ -87,8 +91,8 @@ export async function planInstallation(request: InstallRequest): Promise<Install
   const files = new Map<string, string>([
     [installedFiles.unit, formatUnit({ binary, command, dataDirectory: paths.root })],
   ]);
-  // Leave an unchanged file alone, to preserve its comments.
-  if (!Bun.deepEquals(saved, settings)) files.set(installedFiles.config, formatSettings(settings));
+  // Unchanged settings keep their text, to preserve its comments.
+  files.set(installedFiles.config, Bun.deepEquals(saved, settings) ? savedText! : formatSettings(settings));
   return { config, binary, joining, isNewNode: node === undefined, files };
 }
 
@@ -175,9 +179,7 @@ export async function install(
   replaceFileSync(unfinishedMarker, "");
   if (!existsSync(binary) || (await sha256OfFile(binary)) !== (await sha256OfFile(process.execPath))) {
     onStep(`copying the binary to ${binary}`);
-    // Only the former binary can open the data if its conversion is refused.
-    const paths = dataPaths(config.dataDirectory);
-    if (existsSync(binary) && needsConversion(paths)) await copyBinary(binary, paths.previousBinary);
+    await keepFormerBinary(binary, dataPaths(config.dataDirectory));
     makeDirectorySync(dirname(binary), 0o755);
     await copyBinary(process.execPath, binary);
     isChanged = true;

@@ -9,8 +9,8 @@ import type { NodeSettings } from "../node-config.ts";
 const flagByKey = new Map(Object.values<NodeFlag>(nodeFlags).map((flag) => [settingKey(flag), flag]));
 
 /** Throws a ConfigError that includes the path if the file is invalid. */
-export function readConfigFile(path: string): NodeSettings {
-  const settings = readYamlMap(path);
+export function readConfigFile(path: string, text = readText(path)): NodeSettings {
+  const settings = readYamlMap(path, text);
   for (const [key, value] of Object.entries(settings)) {
     const flag = flagByKey.get(key);
     if (flag === undefined) throw new ConfigError(`${path}: unknown setting ${JSON.stringify(key)}; ${hintFor(key)}`);
@@ -43,8 +43,7 @@ function hintFor(key: string): string {
 }
 
 /** Reads a file with a single YAML mapping. An empty file is an empty mapping. */
-export function readYamlMap(path: string): Record<string, unknown> {
-  const text = readText(path);
+export function readYamlMap(path: string, text = readText(path)): Record<string, unknown> {
   let documents: readonly unknown[];
   try {
     documents = parseYamlDocuments(text);
