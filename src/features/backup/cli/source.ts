@@ -55,6 +55,10 @@ export async function openRestoreSource(io: Io, options: RestoreSourceOptions) {
       throw error;
     }),
   );
+  if (!isVerified)
+    io.error(
+      `Warning: ${label} is protected as in data format 1, so a node that could write there may have forged it.\n`,
+    );
   const stored = all
     .map((each) => ({ ...each, tags: each.tags?.map(convertSnapshotTag) ?? [] }))
     .filter((each) => snapshotTagOf(each, "part") === snapshotContents.state)

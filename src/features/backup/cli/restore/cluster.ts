@@ -131,7 +131,7 @@ async function writeDataDirectory(
 ): Promise<Report> {
   const { dataDirectory, nodeName } = given;
   using source = await openRestoreSource(io, options);
-  if (!source.isVerified && !options.yes && !(await isConfirmed(io, unverifiedQuestion(source.url))))
+  if (!source.isVerified && !options.yes && !(await isConfirmed(io, "Restore from this repository anyway?")))
     throw new UsageError("nothing was restored");
   const { snapshot, store, saved, keysFile } = await readClusterBackup(io, source, name, options);
   const choice = await promptForMissingNodes(io, await planRestore(store, given));
@@ -183,6 +183,3 @@ function describeOtherVolumes({ status }: Backup, nodeName: string, others: read
   const lines = (status!.volumes ?? []).map(lineOf).filter(Boolean);
   return lines.map((line) => `${oneLine(line)}\n`).join("");
 }
-
-const unverifiedQuestion = (url: string): string =>
-  `The backups in ${url} have data format 1, in which any node that could write there could have forged them. Restore anyway?`;
