@@ -113,9 +113,9 @@ describe.skipIf(cannotRun(skipReason)).each(releasedCommits.filter(({ format }) 
       expect([...outcomes]).toEqual([old.format, 3]);
     });
 
-    const expectRefusal = async (root: string, message: RegExp) => {
+    const expectRefusal = async (root: string, message: RegExp, command = ["up", "--runtime", "simulated"]) => {
       const before = hashFiles(root);
-      const { code, stderr } = await run([agentPath, "up", "--data-dir", root, "--runtime", "simulated"]);
+      const { code, stderr } = await run([agentPath, ...command, "--data-dir", root]);
       expect([code, stderr]).toEqual([1, expect.stringMatching(message)]);
       expect(hashFiles(root)).toEqual(before);
     };
@@ -139,6 +139,13 @@ describe.skipIf(cannotRun(skipReason)).each(releasedCommits.filter(({ format }) 
       const root = await copyTo(join(testDirectory(), "data"));
       fs.writeFileSync(pathOf(root), change(fs.readFileSync(pathOf(root))));
       await expectRefusal(root, message);
+    });
+
+    test("neither starts nor recovers a node that has lost its node.json", async () => {
+      const root = await copyTo(join(testDirectory(), "data"));
+      fs.rmSync(nodeFileOf(root));
+      await expectRefusal(root, /node\.json/);
+      await expectRefusal(root, /an older version of kubun|holds no node/, ["recover", "--yes"]);
     });
 
     test("refuses a disk without enough space, and succeeds once it has some", async () => {

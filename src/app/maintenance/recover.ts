@@ -5,6 +5,7 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { rejoinAdvice } from "#cluster/membership/index.ts";
+import { checkFormat } from "#lib/base/index.ts";
 import { createSystemWorld, makeDirectorySync, readJsonFile, renameDurablySync } from "#lib/base/io.ts";
 import { createFileDisk, restoreMember } from "#store/member/index.ts";
 import { serverReportsQuorum } from "../checks/probe-readyz.ts";
@@ -130,6 +131,7 @@ async function refuseLiveCluster(node: NodeFile, paths: DataPaths): Promise<void
 /** Falls back to the copy in `store.json` if `node.json` is missing or corrupt. */
 function findNodeFile(paths: DataPaths): NodeFile {
   const copy = readJsonFile(paths.node) === undefined ? readStoreRecord(paths)?.node : undefined;
+  if (copy) checkFormat("dataDirectory", paths.storeRecord, copy.format);
   const node = copy ?? readNodeFile(paths.node);
   if (node === undefined) throw new ConfigError(`${paths.root} holds no node`);
   return node;
