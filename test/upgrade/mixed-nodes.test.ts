@@ -1,7 +1,7 @@
 /** Converts the nodes of a format 1 cluster in awkward orders and states. The nodes simulate their containers. */
 import { describe, expect, test } from "bun:test";
-import { existsSync, readdirSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { oldBinaryPath, releasedCommits } from "#scripts/released-commits.ts";
 import { mustRun } from "#scripts/run.ts";
 import { cachedTool } from "#scripts/tools.ts";
@@ -44,6 +44,15 @@ const untilHealthy = (node: Cluster) =>
     expect(await problemsOf(node)).toEqual([]);
     return true;
   });
+
+const untilCleanedUp = ({ dataDirectory }: Cluster) =>
+  until("the former files are deleted", async () => !existsSync(join(dataDirectory, "conversion")));
+
+/** Runs the guide's command that puts the former files back. */
+function goBack({ dataDirectory }: Cluster) {
+  const [, script] = /sudo sh -ec '([^']+)'/.exec(readFileSync("docs/guides/upgrade.md", "utf8"))!;
+  return run(["sh", "-ec", script!.replace("/var/lib/kubun", dataDirectory)]);
+}
 
 /** Creates a Secret, and a Service with an annotation that has a new name. */
 async function write(node: Cluster, name: string) {
@@ -105,15 +114,15 @@ describe.skipIf(cannotRun(skipReason, noTool("etcd")))("a cluster of format 1", 
       await upgrade(late, "join")
     ).started;
     await untilHealthy(m1);
-    for (const { dataDirectory } of [m1, m2, m3, early, late])
-      await until("the former files are deleted", async () => !existsSync(join(dataDirectory, "conversion")));
+    for (const node of [m1, m2, m3, early, late]) await untilCleanedUp(node);
   });
 
-  test("is converted in an external etcd", async () => {
+  test("is converted in an external etcd, whose former contents are kept", async () => {
     await using certificates = await createTestCertificates();
     const file = (name: Parameters<typeof certificates.file>[0]) => certificates.file(name);
     const tls = { cert: file("server.pem"), key: file("server.key"), clientCa: file("ca.pem") };
-    await using etcd = await EtcdProcess.start({ binary: cachedTool("etcd")!, tls });
+    const binary = cachedTool("etcd")!;
+    await using etcd = await EtcdProcess.start({ binary, tls });
     await using m1 = nodeOf("m1", 1, [
       ...["--datastore-endpoint", etcd.endpoint, "--datastore-cafile", file("ca.pem")],
       ...["--datastore-certfile", file("client.pem"), "--datastore-keyfile", file("client.key")],
@@ -123,8 +132,22 @@ describe.skipIf(cannotRun(skipReason, noTool("etcd")))("a cluster of format 1", 
     await (
       await upgrade(m1, "start")
     ).started;
+    const dataDirectory = join(testDirectory(), "etcd");
+    const etcdutl = join(dirname(binary), "etcdutl");
+    await mustRun([
+      etcdutl,
+      "snapshot",
+      "restore",
+      join(m1.dataDirectory, "conversion/etcd.db"),
+      "--data-dir",
+      dataDirectory,
+    ]);
     await expectConverted(m1, "before");
     await untilHealthy(m1);
+
+    await using former = await EtcdProcess.start({ binary, dataDirectory });
+    const get = [join(dirname(binary), "etcdctl"), "--endpoints", former.endpoint, "get", "--prefix"];
+    expect(await mustRun([...get, "/registry/services/"])).toContain("kubun.dev/ready-first");
   });
 
   test("is converted after a restore that has not started yet, whose store is only a Raft snapshot", async () => {
@@ -162,11 +185,7 @@ describe.skipIf(cannotRun(skipReason, noTool("etcd")))("a cluster of format 1", 
     }
     expect((await run([oldPath, "up", ...flags])).stderr).toContain("a newer version of kubun");
 
-    // These are the steps in docs/guides/upgrade.md.
-    const cwd = m1.dataDirectory;
-    for (const name of ["member", "history"]) rmSync(join(cwd, name), { recursive: true });
-    await mustRun(["cp", "-a", "conversion/old/.", "."], { cwd });
-    rmSync(join(cwd, "conversion"), { recursive: true });
+    expect((await goBack(m1)).code).toBe(0);
     await m1.start();
     await write(m1, "after-return");
     await (
@@ -174,5 +193,9 @@ describe.skipIf(cannotRun(skipReason, noTool("etcd")))("a cluster of format 1", 
     ).started;
     await expectConverted(m1, "before", "after-return");
     await untilHealthy(m1);
+
+    await untilCleanedUp(m1);
+    expect((await goBack(m1)).code).not.toBe(0);
+    expect(existsSync(join(m1.dataDirectory, "member"))).toBe(true);
   });
 });

@@ -6,6 +6,7 @@
  * conversion/state.json    the decision: from here on, each start completes the conversion
  * conversion/new/          converted files that are not in place yet
  * conversion/old/          the files as they were, until the node is healthy
+ * conversion/etcd.db       likewise, an external etcd
  * ```
  */
 import { existsSync, readFileSync } from "node:fs";
@@ -28,6 +29,7 @@ export const conversionPathsOf = (directory: string) => ({
   state: join(directory, "state.json"),
   new: join(directory, "new"),
   old: join(directory, "old"),
+  datastore: join(directory, "etcd.db"),
 });
 
 /** Returns undefined unless the node keeps files from before a conversion. */

@@ -6,6 +6,8 @@ import type { KubeObject } from "#api/index.ts";
 import { decodeStoredObject, encodeStoredObject, registryPrefix } from "#apiserver/index.ts";
 import { isUnreadable } from "#apiserver/encryption/index.ts";
 import type { World } from "#lib/base/index.ts";
+import { replaceFile } from "#lib/base/io.ts";
+import { planSnapshot, readSnapshotContents } from "#store/etcd/index.ts";
 import type { Compare, KeyValue, Op, Storage } from "#store/mvcc/index.ts";
 import { convertApplications, isOfApplication } from "./steps/applications.ts";
 import { convertCaDomains, isOfIngressCa } from "./steps/ca-domains.ts";
@@ -14,6 +16,13 @@ import { convertValue, isPlainObjectValue, recordPrefix } from "./values.ts";
 
 const pageKeys = 200;
 const secretsPrefix = `${registryPrefix}secrets/`;
+
+/** Saves an external etcd for `etcdutl snapshot restore`, unless a server has begun to convert it. */
+export async function keepDatastore(storage: Storage, path: string): Promise<void> {
+  const contents = await readSnapshotContents(storage);
+  if (contents.kvs.some(({ key }) => key === conversionKey)) return;
+  await replaceFile(path, planSnapshot({ ...contents, raftTerm: 1, raftIndex: 1 }).chunks());
+}
 
 /** An external etcd has no replica that `convertReplica` could have converted. */
 export async function convertRecords(conversion: StoreConversion): Promise<void> {

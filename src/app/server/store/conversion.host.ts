@@ -1,6 +1,6 @@
 /** Converts a store of data format 1 or 2 before anything reads it. See `src/app/conversion`. */
 import { completedOneShot, defineHostComponent, startedComponent } from "../../components/component.ts";
-import { readConversionState } from "../../conversion/state.ts";
+import { conversionPathsOf, readConversionState } from "../../conversion/state.ts";
 import { beginStoreConversion, readConversionRecord } from "../../conversion/store-record.ts";
 import { listUnconvertedWorkers } from "../../conversion/workers.ts";
 import { encryption } from "./encryption.host.ts";
@@ -19,8 +19,10 @@ export const recordConversion = defineHostComponent({
     const from = readConversionState(paths)?.from;
     if (from === undefined) return completedOneShot;
     waitsFor("etcd, to convert the cluster's records");
+    const { keepDatastore, convertRecords } = await loadSteps();
+    await keepDatastore(storage, conversionPathsOf(paths.conversion).datastore);
     const conversion = await beginStoreConversion(storage, from);
-    if (conversion) await (await loadSteps()).convertRecords(conversion);
+    if (conversion) await convertRecords(conversion);
     return completedOneShot;
   },
 });
