@@ -11,4 +11,5 @@ export const probationEnvVar = "KUBUN_PROBATION";
 /** Exit code with which a binary on probation asks to be installed. Any other exit rejects it. */
 export const probationPassedExitCode = 80;
 
-export const isOnProbation = process.env[probationEnvVar] === String(process.ppid);
+/** A server of `@kubun/cluster` reads this too, also in a browser. */
+export const isOnProbation = "process" in globalThis && process.env[probationEnvVar] === String(process.ppid);
