@@ -12,7 +12,7 @@ export async function restoreSnapshot(site: Site): Promise<void> {
 
 export async function restoreBackup(site: Site): Promise<void> {
   const source = ["--from", paths.backups, "--password-file", paths.password];
-  await site.add().restore([...source, "--missing-nodes", "remove", "--yes"]);
+  await site.add().restore([...source, "--missing-nodes", "remove"]);
 }
 
 /** Returns the SHA-256 of each file in a directory tree, by relative path. */

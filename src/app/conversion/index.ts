@@ -1,3 +1,3 @@
-export { convertBackedUpObjects, convertSnapshotTag, hasOnlyUserPassword } from "./backups.ts";
+export { convertBackedUpObjects, convertSnapshotTag, hasOnlyUserPassword, holdsPassword } from "./backups.ts";
 export { readConvertedSnapshot } from "./snapshot.ts";
 export { convertObject } from "./values.ts";

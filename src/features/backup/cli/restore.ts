@@ -6,7 +6,6 @@ import {
   defineCommand,
   type Io,
   kubeconfigFlags,
-  type Consent,
   type OptionsOf,
   type Plan,
   UsageError,
@@ -47,7 +46,7 @@ const syntax = defineCommand(
     "agent backup restore --claim data-db-0 --as old-data",
   );
 
-type Options = OptionsOf<typeof syntax, Exclude<keyof ClusterRestoreOptions, "yes"> | "node" | "force"> & Consent;
+type Options = OptionsOf<typeof syntax, keyof ClusterRestoreOptions | "node" | "force">;
 
 export const backupRestoreCommand = (composition: NodeComposition): CommandDefinition =>
   syntax.plans((io, ...input) => planRestore(io, composition, ...input));

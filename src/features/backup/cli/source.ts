@@ -1,6 +1,6 @@
 /** Reads the backups in a repository without a cluster, for `--from`. */
 import { existsSync } from "node:fs";
-import { convertSnapshotTag } from "#app/conversion/index.ts";
+import { convertSnapshotTag, holdsPassword } from "#app/conversion/index.ts";
 import { agentCommand } from "#app/index.ts";
 import { type Io, UsageError, withProgress } from "#cli/index.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
@@ -44,21 +44,21 @@ export async function openRestoreSource(io: Io, options: RestoreSourceOptions) {
   const location = { url: repositoryUrl(url, name), label, credentials };
   const warn = (id: string) =>
     io.error(`Warning: the snapshot ${id} in ${label} is unreadable, so a backup may be missing.\n`);
-  const read = async (key: string, isVerified: boolean) => {
+  const read = async (key: string) => {
     const repository = restic.open({ ...location, password: key }, io.signal);
-    return { repository, isVerified, all: await repository.snapshots(warn) };
+    return { repository, all: await repository.snapshots(warn) };
   };
   // Nodes never learn the derived password, so they cannot forge a repository that this password opens (decision 0137).
-  const { repository, isVerified, all } = await withProgress(io, `reading ${url}`, async () =>
-    read(await deriveClusterPassword(password), true).catch((error: unknown) => {
-      if (error instanceof ResticError && error.reason === "WrongPassword") return read(password, false);
+  const { repository, all } = await withProgress(io, `reading ${url}`, async () =>
+    read(await deriveClusterPassword(password)).catch(async (error: unknown) => {
+      if (!(error instanceof ResticError && error.reason === "WrongPassword")) throw error;
+      const old = await read(password);
+      const exports = old.all.filter((each) => snapshotTagOf(each, "part") === snapshotContents.objects);
+      for (const { id } of exports.toReversed())
+        if (await holdsPassword(old.repository.dump(id, snapshotContents.objects), password)) return old;
       throw error;
     }),
   );
-  if (!isVerified)
-    io.error(
-      `Warning: ${label} is protected as in data format 1, so a node that could write there may have forged it.\n`,
-    );
   const stored = all
     .map((each) => ({ ...each, tags: each.tags?.map(convertSnapshotTag) ?? [] }))
     .filter((each) => snapshotTagOf(each, "part") === snapshotContents.state)
@@ -72,8 +72,6 @@ export async function openRestoreSource(io: Io, options: RestoreSourceOptions) {
     url,
     directory,
     repository,
-    /** False if only the user's password opens the repository, as in data format 1. */
-    isVerified,
     repositoryUrl: location.url,
     states,
     secret: secretDataOf(password, credentials),

@@ -14,7 +14,7 @@ import {
 } from "#app/index.ts";
 import { promptForMissingNodes, describeNodes, formatNodes, restoredAccessWarning } from "#cli/commands/index.ts";
 import { installNode, up } from "#cli/commands/node/index.ts";
-import { type Consent, type Io, isConfirmed, type Plan, type Report, UsageError, withProgress } from "#cli/index.ts";
+import { type Io, type Plan, type Report, UsageError, withProgress } from "#cli/index.ts";
 import { oneLine } from "#cli/output/index.ts";
 import {
   type Backup,
@@ -33,7 +33,7 @@ import { ResticError } from "../../restic/index.ts";
 import { describeOmissions, describeSkippedSources } from "../backups.ts";
 import { isEarlyStateSnapshot, openRestoreSource, type RestoreSourceOptions } from "../source.ts";
 
-export interface ClusterRestoreOptions extends RestoreSourceOptions, MissingNodePolicy, Consent {
+export interface ClusterRestoreOptions extends RestoreSourceOptions, MissingNodePolicy {
   readonly partial?: boolean;
   readonly install?: boolean;
   /** False with `--no-start`. */
@@ -131,8 +131,6 @@ async function writeDataDirectory(
 ): Promise<Report> {
   const { dataDirectory, nodeName } = given;
   using source = await openRestoreSource(io, options);
-  if (!source.isVerified && !options.yes && !(await isConfirmed(io, "Restore from this repository anyway?")))
-    throw new UsageError("nothing was restored");
   const { snapshot, store, saved, keysFile } = await readClusterBackup(io, source, name, options);
   const choice = await promptForMissingNodes(io, await planRestore(store, given));
 
