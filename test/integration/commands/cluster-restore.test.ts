@@ -1,9 +1,9 @@
 import { expect } from "bun:test";
 import { existsSync } from "node:fs";
+import * as conversion from "#app/conversion/index.ts";
 import * as app from "#app/index.ts";
 import * as pendingRestore from "#features/backup/app/pending-restore.ts";
 import * as restic from "#features/backup/restic/io.ts";
-import * as snapshots from "#store/cluster-snapshot/index.ts";
 import {
   formats,
   hoursAgo,
@@ -54,7 +54,7 @@ function scriptRepository(all: readonly object[], status = {}): readonly string[
       };
     },
   }));
-  replace(snapshots, "readClusterSnapshot", () => ({ kvs: [] }));
+  replace(conversion, "readConvertedSnapshot", () => ({ kvs: [] }));
   replace(app, "findSnapshotDamage", () => undefined);
   replace(pendingRestore, "writePendingRestore", (_paths, ...input) => recordCall("writePendingRestore", ...input));
   withNodes();

@@ -44,21 +44,18 @@ export async function openRestoreSource(io: Io, options: RestoreSourceOptions) {
   const location = { url: repositoryUrl(url, name), label, credentials };
   const warn = (id: string) =>
     io.error(`Warning: the snapshot ${id} in ${label} is unreadable, so a backup may be missing.\n`);
-  const read = async (key: string) => {
-    const repository = restic.open({ ...location, password: key }, io.signal);
-    return { repository, all: await repository.snapshots(warn) };
-  };
   // Nodes never learn the derived password, so they cannot forge a repository that this password opens (decision 0137).
-  const { repository, all } = await withProgress(io, `reading ${url}`, async () =>
-    read(await deriveClusterPassword(password)).catch(async (error: unknown) => {
-      if (!(error instanceof ResticError && error.reason === "WrongPassword")) throw error;
-      const old = await read(password);
-      const exports = old.all.filter((each) => snapshotTagOf(each, "part") === snapshotContents.objects);
-      for (const { id } of exports.toReversed())
-        if (await holdsPassword(old.repository.dump(id, snapshotContents.objects), password)) return old;
-      throw error;
-    }),
-  );
+  let repository = restic.open({ ...location, password: await deriveClusterPassword(password) }, io.signal);
+  const readAsFormat1 = async (error: unknown) => {
+    if (!(error instanceof ResticError && error.reason === "WrongPassword")) throw error;
+    repository = restic.open({ ...location, password }, io.signal);
+    const snapshots = await repository.snapshots(warn);
+    const exports = snapshots.filter((each) => snapshotTagOf(each, "part") === snapshotContents.objects);
+    for (const { id } of exports.toReversed())
+      if (await holdsPassword(repository.dump(id, snapshotContents.objects), password)) return snapshots;
+    throw error;
+  };
+  const all = await withProgress(io, `reading ${url}`, () => repository.snapshots(warn).catch(readAsFormat1));
   const stored = all
     .map((each) => ({ ...each, tags: each.tags?.map(convertSnapshotTag) ?? [] }))
     .filter((each) => snapshotTagOf(each, "part") === snapshotContents.state)
