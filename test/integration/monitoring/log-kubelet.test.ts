@@ -73,12 +73,12 @@ test("a pod that is deleted while the kubelet is down keeps its logs, under its 
   expect(await search(t, { namespaceUid: "recreated" })).toEqual([]);
 });
 
-test("a pod from before an upgrade is found under its workload, whatever its annotations are", async () => {
+test("a pod whose sandbox has no readable origin is found under its own name", async () => {
   await using t = await start({}, { sandboxAnnotations: () => ({ "kubun.dev/pod-origin": "{" }) });
   const ownerReferences = [{ apiVersion: "batch/v1", kind: "Job", name: "report", uid: "1", controller: true }];
   await t.createPod("web", { restartPolicy: "Never" }, { ownerReferences });
   await t.untilPhase("web", "Failed");
-  expect(await search(t, { objects: ["Job/report"] })).toEqual(["boom", "exit 1"]);
+  expect(await search(t, { objects: ["Pod/web"] })).toEqual(["boom", "exit 1"]);
 });
 
 test("a namespace that was created while the clock was ahead keeps its logs", async () => {

@@ -20,8 +20,6 @@ export interface PodLogs {
 
 /** One instance of a container. */
 export interface ContainerRun {
-  /** Has only a name, a namespace and a UID if the pod was deleted while the kubelet was down. */
-  readonly pod: Pod;
   readonly sandbox: SandboxStatus;
   readonly container: ContainerStatus;
   /** The log in CRI format. Docker and the simulated runtime write no such file. */

@@ -618,7 +618,6 @@ export class PodWorker {
       .applyTo(this.#pod, found.containers)
       .toSorted((a, b) => a.createdAtMs - b.createdAtMs)
       .map((container) => ({
-        pod: this.#pod,
         sandbox: found.sandboxes.find(({ id }) => id === container.sandboxId)!,
         container,
         logPath: `${directory}/${container.name}/${container.attempt}.log`,
