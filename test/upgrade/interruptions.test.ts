@@ -151,7 +151,10 @@ describe.skipIf(cannotRun(skipReason)).each(releasedCommits.filter(({ format }) 
     test("refuses a disk without enough space, and succeeds once it has some", async () => {
       const root = testDirectory();
       await mustRun(["mount", "-t", "tmpfs", "-o", "size=96m,mode=700", "tmpfs", root]);
-      await using _mount = { [Symbol.asyncDispose]: async () => void (await mustRun(["umount", root])) };
+      await using stack = new AsyncDisposableStack();
+      stack.defer(async () => {
+        await mustRun(["umount", root]);
+      });
       await copyTo(root);
       const { bavail, bsize } = fs.statfsSync(root);
       await mustRun(["fallocate", "-l", String(bavail * bsize - 2 ** 22), join(root, "filler")]);
