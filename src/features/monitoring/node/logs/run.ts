@@ -1,6 +1,6 @@
 /** Describes runs, and the ranges of their logs that are missing. A run is one container, from its start to its exit. */
 import * as v from "valibot";
-import { controllerOf, type KubeObject } from "#api/index.ts";
+import { controllerOf, formatTime, type KubeObject } from "#api/index.ts";
 import { type Infer, tryDecodeJson } from "#lib/base/schema/index.ts";
 import type { ContainerRun } from "#node/kubelet/public.ts";
 import { historyOwnerOf, type LogGap, type LogHistoryQuery, logTimeOf, selectsObject } from "../../api/index.ts";
@@ -48,7 +48,7 @@ export type Gap = Omit<LogGap, "type" | "node">;
 export function describeRun({ sandbox, container }: ContainerRun): Run {
   const { id, name, attempt, state, exitCode, reason, createdAtMs, startedAtMs, finishedAtMs } = container;
   const origin = tryDecodeJson(originSchema, sandbox.annotations[originAnnotation]) ?? {
-    creationTimestamp: logTimeOf(sandbox.createdAtMs),
+    creationTimestamp: formatTime(sandbox.createdAtMs),
     object: `Pod/${sandbox.podName}`,
   };
   const startMs = Math.max(createdAtMs, startedAtMs);
