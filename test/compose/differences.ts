@@ -1,6 +1,6 @@
 /**
  * Decides which differences between Docker Compose and kubun are intended. The list is the section "Differences from
- * Docker" of the user guide. This file only says how to recognize the entries that a generated sequence can show.
+ * Docker" of the reference. This file only says how to recognize the entries that a generated sequence can show.
  */
 import { readFileSync } from "node:fs";
 import type { ComposeTestStep } from "./steps.ts";
@@ -91,9 +91,9 @@ function comparable(now: ObservedProjectState, before: ObservedProjectState): Ob
   return Object.fromEntries(entries) as ObservedProjectState;
 }
 
-/** Returns the bold beginnings of the entries in the user guide. */
+/** Returns the bold beginnings of the entries in the reference. */
 export function documentedDifferences(): readonly string[] {
-  const guide = readFileSync("docs/guides/compose.md", "utf8");
-  const section = guide.split(/^## /m).find((each) => each.startsWith("Differences from Docker")) ?? "";
+  const page = readFileSync("docs/reference/compose.md", "utf8");
+  const section = page.split(/^## /m).find((each) => each.startsWith("Differences from Docker")) ?? "";
   return Array.from(section.matchAll(/^- \*\*(.*?)\*\*/gms), ([, title = ""]) => title.replace(/\s+/g, " "));
 }

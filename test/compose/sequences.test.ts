@@ -33,7 +33,7 @@ const stepsPerSequence = 10;
 /** Longer than the kubelet's backoff after several crashes. */
 const settleMsMax = 60_000;
 
-test("every difference that the comparison tolerates is in the user guide", () => {
+test("every difference that the comparison tolerates is in the reference", () => {
   expect(documentedDifferences()).toEqual(
     expect.arrayContaining(Object.keys({ ...knownDifferenceMatchers, ...incomparableSteps })),
   );
