@@ -1,4 +1,4 @@
-/** Tests the rollout features that Deployment annotations enable (docs/guides/rollouts.md). */
+/** Tests the rollout features that Deployment annotations enable (docs/guides/continuous-deployment.md). */
 import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import { type Draft, findCondition } from "#api/index.ts";
