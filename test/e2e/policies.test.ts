@@ -1,4 +1,4 @@
-/** Tests the policies in docs/guides/policies.md. */
+/** Tests the policies in docs/guides/extending.md. */
 import { describe, expect, test } from "bun:test";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";

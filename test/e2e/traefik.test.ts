@@ -1,4 +1,7 @@
-/** Checks the claims of docs/guides/traefik.md with Traefik on m1 and its backend on m2. This process is the client. */
+/**
+ * Checks the claims about Traefik in docs/guides/from-kubernetes.md, with Traefik on m1 and its backend on m2. This
+ * process is the client.
+ */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { bridge, gatewayAddress as lanClient, NetworkSegment } from "#lab/chaos/segment.ts";
