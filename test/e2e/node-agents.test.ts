@@ -1,4 +1,4 @@
-/** Tests the host paths that backup agents, drivers and their installers expect (docs/reference/node-agents.md). */
+/** Tests the host paths that backup agents, drivers and their installers expect (docs/reference/compatibility.md). */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -26,7 +26,7 @@ export interface AnnotationCase {
   readonly requests: readonly CaseRequest[];
   /** Both proxies must return these statuses, so that a case cannot pass because both fail. */
   readonly statuses: readonly number[];
-  /** A status difference that `docs/reference/ingress-nginx.md` documents. */
+  /** A status difference that `docs/reference/compatibility.md` documents. */
   readonly statusesOfNginx?: readonly number[];
   /** Response headers with a difference that the same page documents. */
   readonly differs?: readonly string[];

@@ -1,4 +1,4 @@
-<!-- Only for the class path; docs/guides/clients.md has the commands. -->
+<!-- Only for the class path; docs/reference/compatibility.md has the commands. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>dev.kubun</groupId>
