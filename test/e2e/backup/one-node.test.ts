@@ -35,7 +35,7 @@ describe.skipIf(cannotRun(skipReason))("backups to a directory", () => {
   const nodes: Record<string, Cluster> = {};
   const { agent, apply, backups, problem, problems, pathOf, volume, takesOrders } = shopFixtureOf(nodes);
 
-  /** Follows "Without kubun" in docs/guides/backups.md. */
+  /** Follows "Restoring with restic alone" in docs/reference/backups.md. */
   const passwordOf = async (repository: string): Promise<string> =>
     repository === "_cluster"
       ? password
