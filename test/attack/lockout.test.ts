@@ -1,6 +1,6 @@
 /**
  * Objects that block the API requests needed to fix them. Each test covers a symptom and its recovery procedure from
- * docs/guides/api-lockout.md. The administrator is in `system:masters`.
+ * docs/guides/troubleshooting.md. The administrator is in `system:masters`.
  */
 import { describe, expect, test } from "bun:test";
 import { createMemoryStorage } from "#store/mvcc/index.ts";

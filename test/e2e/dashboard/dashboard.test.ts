@@ -133,7 +133,7 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
   test.each(Object.keys(usabilityTasks))("a user can %s in the documented number of clicks", async (name) => {
     await person.begin();
     await usabilityTasks[name]!(person);
-    const row = (await Bun.file("docs/guides/dashboard.md").text())
+    const row = (await Bun.file("docs/reference/dashboard.md").text())
       .split("\n")
       .find((line) => line.startsWith(`| ${name} `));
     expect(Number(row?.split("|")[2])).toBe(person.clicks);

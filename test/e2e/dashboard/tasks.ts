@@ -1,4 +1,4 @@
-/** The twenty everyday tasks from docs/guides/dashboard.md, in execution order. Each starts on the home page. */
+/** The twenty everyday tasks from docs/reference/dashboard.md, in execution order. Each starts on the home page. */
 import type { Locator } from "playwright-core";
 import type { Page } from "../../support/browser.ts";
 import { eventually } from "../../support/eventually.ts";
