@@ -28,7 +28,7 @@ import {
 
 /**
  * Private keys and tokens are tried on every port, wherever they were found. Any other value that looks random must be
- * in this table. When you add a row, also add it to docs/guides/stolen-credentials.md, and attack it below.
+ * in this table. When you add a row, also add it to docs/reference/access.md, and attack it below.
  */
 const opaqueKinds = {
   encryptionKey: /^encryption\.keys$/,
