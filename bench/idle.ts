@@ -77,7 +77,7 @@ async function measure({ agent, device }: RoutedNode) {
 
 /**
  * Returns the zeros at the end of the Raft log. One preallocation step lasts for hours, so its bytes count when the log
- * uses them. Otherwise the figure would depend on whether a step falls into the measurement (decision 0227).
+ * uses them. Otherwise the figure would depend on whether a step falls into the measurement.
  */
 function unusedLogBytes(dataDirectory: string): number {
   const directory = join(dataDirectory, "member");

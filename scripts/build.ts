@@ -5,9 +5,7 @@ import { emptyReleaseDirectory, finishReleaseDirectory, releaseDirectory } from 
 import { linuxPlatforms, platforms, binaryNameOf } from "./release/platforms.ts";
 
 const options = new Command("npm run build --")
-  .description(
-    "Builds dist/agent: one binary with Bun, all of kubun compiled ahead of time, and its data (decision 0111).",
-  )
+  .description("Builds dist/agent: one binary with Bun, all of kubun compiled ahead of time, and its data.")
   .option(
     "--bytecode",
     "build in seconds instead of a minute; the binary needs twice the memory (same as KUBUN_BUILD=bytecode)",

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs kubun as a service that starts at boot. See docs/getting-started/install.md.
 #
-# This script only downloads and verifies the binary (decision 0117). "agent install" does the rest, with all other flags.
+# This script only downloads and verifies the binary. "agent install" does the rest, with all other flags.
 set -eu
 
 # The release build inserts its public key here.

@@ -16,7 +16,7 @@ import type { ScaleRunStats } from "./run-stats.ts";
 
 export interface HollowNodeOptions {
   readonly observations: ScaleRunStats;
-  /** Whether to send kubun's heartbeat every second, and to renew the Lease less often (decision 0110). */
+  /** Whether to send kubun's heartbeat every second, and to renew the Lease less often. */
   readonly hasHeartbeats: boolean;
 }
 

@@ -1,7 +1,8 @@
 /**
- * Lists the deputies: components that act with more permissions than the user who triggers them (decision 0135). A
- * deputy's writes bypass the authorization and admission that would apply to that user, so each entry states which
- * check is performed instead. All other handlers write as their caller, through `SendAsCaller`.
+ * Lists the deputies: components that act with more permissions than the user who triggers them
+ * (docs/internals/security.md#handlers-act-as-their-caller). A deputy's writes bypass the authorization and admission
+ * that would apply to that user, so each entry states which check is performed instead. All other handlers write as
+ * their caller, through `SendAsCaller`.
  *
  * `deputies.test.ts` fails if a controller or an administrator client is missing here.
  */

@@ -1,4 +1,7 @@
-/** Keeps the `*.host.ts` modules, and all that only they import, out of the library (decision 0132). */
+/**
+ * Keeps the `*.host.ts` modules, and all that only they import, out of the library
+ * (docs/internals/testing.md#simulated-clusters).
+ */
 import type { BunPlugin } from "bun";
 
 /** Replaces each host module with a module that only declares the same exports. */

@@ -70,7 +70,7 @@ export async function compile(path: string, options: CompileOptions): Promise<vo
     process.execPath,
     "build",
     "--compile",
-    // Each dynamic import is a chunk, so that a process loads only the code that it runs (decision 0077).
+    // Each dynamic import is a chunk, so that a process loads only the code that it runs.
     "--format=esm",
     "--splitting",
     "--no-compile-autoload-dotenv",
@@ -102,7 +102,7 @@ export async function checkPrebuilt(path: string, { publicKey, image }: ReleaseC
 
 const bytecode = ["--bytecode", "--minify-syntax", "--minify-whitespace"];
 
-/** Bun compiles ahead of time only for the platform that it runs on, and only Linux is tested (decision 0111). */
+/** Bun compiles ahead of time only for the platform that it runs on, and only Linux is tested. */
 async function codeFlags({ platform, isBytecode }: CompileOptions): Promise<readonly string[]> {
   if (platform && (platform.os !== process.platform || platform.cpu !== process.arch))
     return [...bytecode, `--target=${platform.bunTarget}`, `--compile-executable-path=${await ensureBun(platform)}`];

@@ -3,7 +3,7 @@ import type { Download } from "./downloads.ts";
 import { importsAny } from "./imports.ts";
 
 /**
- * A file's tier follows from the risk that it guards, never from its cost (decision 0083).
+ * A file's tier follows from the risk that it guards, never from its cost (docs/internals/testing.md#tiers).
  *
  * - `unit`: tests beside the code that need neither root nor tools.
  * - `default` and `e2e`: a test for each way to lose data or gain access, and for each promise of the README. CI runs

@@ -1,6 +1,7 @@
 /**
- * The document that user scripts run in (decision 0133). Its frame has no origin, so it cannot access the page or its
- * storage. The script itself runs in a worker inside that frame, where it cannot navigate or block the page.
+ * The document that user scripts run in (docs/internals/dashboard.md#the-playground). Its frame has no origin, so it
+ * cannot access the page or its storage. The script itself runs in a worker inside that frame, where it cannot navigate
+ * or block the page.
  */
 
 /**

@@ -1,4 +1,4 @@
-/** The simulation runs the component lists of `cmd/agent` (decision 0132). */
+/** The simulation runs the component lists of `cmd/agent`. */
 import { expect, test } from "bun:test";
 import { resolveConfig } from "#app/config/config.ts";
 import { type LogRecord, startCluster } from "#cmd/library/node.ts";

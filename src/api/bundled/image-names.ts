@@ -1,6 +1,6 @@
 /**
  * The names of loaded images. Each image has a ClusterImage for its tag, and one for `REPOSITORY@DIGEST`, which
- * outlives the tag (decision 0213). Pure.
+ * outlives the tag. Pure.
  */
 import type { Manifest } from "#api/meta/object.ts";
 import { crc32 } from "#lib/base/index.ts";

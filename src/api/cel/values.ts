@@ -80,7 +80,7 @@ export const charactersPerEvalStep = 10;
 
 /**
  * Limits an evaluation in two ways. Cost is upstream's measure, which determines what a cluster accepts. Steps measure
- * the work actually done here, and bound time and memory where cost does not (decision 0021).
+ * the work actually done here, and bound time and memory where cost does not.
  */
 export class CostBudget {
   #left: number;

@@ -1,4 +1,4 @@
-/** The profile of every namespace that kubun creates (decision 0240). */
+/** The profile of every namespace that kubun creates (docs/internals/security.md#namespace-grants). */
 import { isReason, parseQuantity, quantityValue } from "#api/index.ts";
 import { administratorsOnlyLabel, hasGrant, podSecurityEnforceLabel, storeQuotaAnnotation } from "#api/kubun/index.ts";
 import type { ResourceQuotaSpec, ScopedResourceSelectorRequirement } from "#api/types/core.v1.ts";

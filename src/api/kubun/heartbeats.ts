@@ -1,4 +1,6 @@
-/** The heartbeat protocol shared by kubelets, API servers and the node controller (decision 0110). */
+/**
+ * The heartbeat protocol shared by kubelets, API servers and the node controller (docs/internals/nodes.md#heartbeats).
+ */
 
 /**
  * Nodes POST here with an empty body. The query parameters distinguish a machine from its clones:

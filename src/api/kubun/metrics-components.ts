@@ -1,5 +1,6 @@
 /**
- * The control plane components that monitoring stacks scrape, and the Services they use to find them (decision 0122).
+ * The control plane components that monitoring stacks scrape, and the Services they use to find them
+ * (docs/internals/diagnostics.md#metrics-ports).
  */
 import type { Service, ServicePort } from "../types/core.v1.ts";
 

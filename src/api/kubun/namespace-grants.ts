@@ -1,6 +1,6 @@
 /**
  * Grants: Namespace labels that let a namespace reach beyond itself if their value is `true`. Only administrators may
- * change them (decision 0240).
+ * change them (docs/internals/security.md#namespace-grants).
  */
 import type { ObjectMeta } from "../types/meta.v1.ts";
 import type { RoleBinding } from "../types/rbac.v1.ts";

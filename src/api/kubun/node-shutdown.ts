@@ -1,4 +1,6 @@
-/** How a kubelet and the controllers tell each other about a graceful node shutdown (decision 0197). */
+/**
+ * How a kubelet and the controllers tell each other about a graceful node shutdown (docs/internals/nodes.md#shutdown).
+ */
 import { findCondition } from "../meta/conditions.ts";
 import type { Node, Pod } from "../types/core.v1.ts";
 

@@ -1,4 +1,7 @@
-/** Causes that the kubelet records in a pod's status, and from which problems are diagnosed (decision 0230). */
+/**
+ * Causes that the kubelet records in a pod's status, and from which problems are diagnosed
+ * (docs/internals/diagnostics.md#recorded-causes).
+ */
 import { allPortsAnnotation } from "../kinds/core/v1/service/annotations.ts";
 import type { ContainerPort, ContainerStateTerminated, Pod, Service } from "../types/core.v1.ts";
 

@@ -3,7 +3,7 @@
  *
  * Monitoring stacks find control plane components through Services in `kube-system` that select kubeadm's static pods.
  * In kubun these components are not pods. Instead, a node opens a port for each component that such a Service selects
- * and publishes it in an annotation, from which the controllers create endpoints (decision 0122).
+ * and publishes it in an annotation, from which the controllers create endpoints.
  */
 import { serverLabel } from "../meta/node-selector.ts";
 import type { Node } from "../types/core.v1.ts";

@@ -1,6 +1,6 @@
 /**
  * The CEL values of `object` and `oldObject`. Upstream's objects always have their non-pointer structs, so expressions
- * such as `has(object.spec.template.metadata.labels)` do not check for them. kubun's may lack them (decision 0055).
+ * such as `has(object.spec.template.metadata.labels)` do not check for them. kubun's may lack them.
  */
 import { type KubeObject, type Type, resolveStructType, type TypeReference } from "#api/index.ts";
 import { dynType, fromJson, type CelValue } from "#api/cel/index.ts";

@@ -1,4 +1,4 @@
-/** Keeps secrets out of the audit log, regardless of the policy (decision 0041). Pure. */
+/** Keeps secrets out of the audit log, regardless of the policy (docs/internals/security.md#the-audit-log). Pure. */
 import type { RequestInfo } from "../request-info.ts";
 import { type AuditPolicy, auditsBodiesOf } from "./policy.ts";
 

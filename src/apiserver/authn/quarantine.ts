@@ -1,7 +1,8 @@
 /**
- * Restricts the old credentials while `agent rotate-credentials` replaces them (decision 0202). They must stay valid
- * until nodes and pods have new ones, but a thief can forge them. So they keep only what running workloads need, and
- * nothing that could reveal or create a new credential.
+ * Restricts the old credentials while `agent rotate-credentials` replaces them
+ * (docs/internals/security.md#rotation-after-a-theft). They must stay valid until nodes and pods have new ones, but a
+ * thief can forge them. So they keep only what running workloads need, and nothing that could reveal or create a new
+ * credential.
  */
 import { ApiError, tokenKeyIdOf } from "#api/index.ts";
 import { SharedSlots } from "#lib/base/index.ts";

@@ -1,4 +1,7 @@
-/** Reads the events that the store has kept from before the watch cache was filled (decision 0228). */
+/**
+ * Reads the events that the store has kept from before the watch cache was filled
+ * (docs/internals/api-server.md#resuming-watches-after-a-restart).
+ */
 import type { Clock } from "#lib/base/index.ts";
 import type { Storage, StorageEvent, WatchHandle } from "#store/mvcc/index.ts";
 

@@ -1,5 +1,6 @@
 /**
- * Gives a namespace's users a view of the ClusterImages, which are cluster-scoped (decision 0214).
+ * Gives a namespace's users a view of the ClusterImages, which are cluster-scoped
+ * (docs/internals/images.md#a-namespaces-own-images).
  *
  *     GET    /kubun/v1/images                  all images
  *     GET    /kubun/v1/images/NAMESPACE        the images that the namespace's pods can run

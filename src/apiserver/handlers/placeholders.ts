@@ -1,6 +1,6 @@
 /**
  * A placeholder is a CRD that kubun bundles for another project's API. It is hidden from a client that installs that
- * project's real CRD, so that the installation succeeds (decision 0118).
+ * project's real CRD, so that the installation succeeds (docs/internals/api-server.md#placeholder-crds).
  */
 import { isPlaceholderCrd, type KubeObject, notFound } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";

@@ -1,4 +1,7 @@
-/** Accepts TLS connections with HTTP/1.1 and HTTP/2, and passes their requests to the API server (decision 0002). */
+/**
+ * Accepts TLS connections with HTTP/1.1 and HTTP/2, and passes their requests to the API server
+ * (docs/internals/api-server.md#the-listener).
+ */
 import type { ConnectionUsage, Logger } from "#lib/base/index.ts";
 import { hostMemoryBytes, systemClock } from "#lib/base/io.ts";
 import { type RequestClient, serveRequests } from "#lib/http/io.ts";

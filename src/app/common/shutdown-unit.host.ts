@@ -1,6 +1,6 @@
 /**
  * Makes systemd run `agent stop` at the start of a shutdown. The agent writes the unit below /run at each start, so
- * upgraded nodes and agents in the foreground have it too (decision 0197).
+ * upgraded nodes and agents in the foreground have it too.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";

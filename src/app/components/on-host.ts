@@ -1,4 +1,4 @@
-/** Marks the host I/O of a component that otherwise also runs in the simulation (decision 0132). */
+/** Marks the host I/O of a component that otherwise also runs in the simulation. */
 
 /** A function that uses the host's disks, sockets, processes or keys. A component can list it in `needs`. */
 export type HostFunction<Parameters extends readonly unknown[], Result> = {

@@ -4,7 +4,7 @@ import type { NodeConfig } from "./node-config.ts";
 /** Simulated pods make no DNS queries. */
 export const hasDns = ({ disabled, runtime }: NodeConfig): boolean => !disabled.has("dns") && runtime !== "simulated";
 
-/** A virtual IP needs kubun's DNS, and its Service proxy in the kernel (decision 0180). */
+/** A virtual IP needs kubun's DNS, and its Service proxy in the kernel (docs/internals/applications.md#virtual-ips). */
 export const hasVirtualIps = ({ disabled, proxyMode }: NodeConfig): boolean =>
   !disabled.has("dns") && !disabled.has("proxy") && proxyMode !== "userspace";
 

@@ -11,8 +11,7 @@ export const gitCommit = typeof KUBUN_COMMIT === "string" ? KUBUN_COMMIT : "unkn
 /** Set only in binaries built by `npm run release`. */
 export const releaseMetadata = {
   /**
-   * The public key that signed this release. The binary also trusts this key to verify the next release (decision
-   * 0117).
+   * The public key that signed this release. The binary also trusts this key to verify the next release.
    */
   publicKey: typeof KUBUN_PUBLIC_KEY === "string" ? KUBUN_PUBLIC_KEY : undefined,
   /** The container image with the Linux build of the same version. */

@@ -1,4 +1,7 @@
-/** Entry point for when controller-runtime's envtest runs the binary as `etcd` or `kube-apiserver` (decision 0057). */
+/**
+ * Entry point for when controller-runtime's envtest runs the binary as `etcd` or `kube-apiserver`
+ * (docs/internals/api-server.md#envtest).
+ */
 import { ConfigError } from "../config/config-error.ts";
 import { type EnvtestFlags, parseEnvtestFlags } from "./flags.ts";
 import type { ControlPlaneComposition } from "../server/composition.ts";

@@ -1,7 +1,7 @@
 /**
- * Kills orphaned DNS and HTTP proxy processes, which can outlive their agent (decision 0108). If the next agent has a
- * different data directory, as after a restore, that agent has no record of those processes. They would keep holding
- * the ports that it needs.
+ * Kills orphaned DNS and HTTP proxy processes, which can outlive their agent. If the next agent has a different data
+ * directory, as after a restore, that agent has no record of those processes. They would keep holding the ports that it
+ * needs.
  */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { signals } from "#lib/linux/index.ts";

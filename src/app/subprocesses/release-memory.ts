@@ -16,8 +16,8 @@ export function releaseMemoryWhenIdle(): void {
 }
 
 /**
- * Drops all JIT-compiled code. Startup runs a lot of code that never runs again: 25 MB on a server (decision 0077). Code
- * that is still needed gets recompiled, which would slow down a busy process.
+ * Drops all JIT-compiled code. Startup runs a lot of code that never runs again: 25 MB on a server. Code that is still
+ * needed gets recompiled, which would slow down a busy process.
  */
 function dropCompiledCode(): void {
   // `shrink` does its work after the current task has ended.

@@ -4,7 +4,7 @@
  *
  * These subprocesses keep serving after the agent exits, and a file records the processes and their sockets. The next
  * agent copies the sockets from the old processes and lends them to its own subprocess. Once that subprocess is
- * serving, the agent tells the old processes to drain (decision 0108).
+ * serving, the agent tells the old processes to drain (docs/internals/ingress.md#the-proxys-process).
  */
 import { closeSync, fstatSync, readdirSync, readlinkSync } from "node:fs";
 import { join } from "node:path";

@@ -1,6 +1,6 @@
 /**
  * The agent's handle to a subprocess. The kubelet, the Service proxy and the HTTP proxy run in subprocesses so that
- * their crashes and load cannot stall the rest of the agent (decision 0045).
+ * their crashes and load cannot stall the rest of the agent.
  */
 import { closeSync } from "node:fs";
 import { type Clock, repeat, raceTimeout } from "#lib/base/index.ts";

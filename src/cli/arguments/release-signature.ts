@@ -1,6 +1,6 @@
 /**
- * Release signatures (decision 0117). `SHA256SUMS.sig` is a raw 64-byte Ed25519 signature (RFC 8032) over `SHA256SUMS`.
- * A public key is written as the single base64 line of its PEM file.
+ * Release signatures (docs/internals/upgrades.md#release-signatures). `SHA256SUMS.sig` is a raw 64-byte Ed25519
+ * signature (RFC 8032) over `SHA256SUMS`. A public key is written as the single base64 line of its PEM file.
  */
 import { createPublicKey, type KeyObject, verify } from "node:crypto";
 import { UsageError } from "../errors.ts";

@@ -1,4 +1,7 @@
-/** Chooses a working server among those of one cluster, and notices when it fails (decision 0200). */
+/**
+ * Chooses a working server among those of one cluster, and notices when it fails
+ * (docs/internals/nodes.md#client-failover).
+ */
 import { type Cancel, type Clock, repeat, raceTimeout } from "#lib/base/index.ts";
 
 export interface ServerPoolOptions {

@@ -1,6 +1,6 @@
 /**
  * The local server for `agent dashboard`. It forwards requests from signed-in browsers to the API server with the
- * kubeconfig's credentials (docs/decisions/0068-dashboard-sign-in.md).
+ * kubeconfig's credentials (docs/internals/dashboard.md#signing-in).
  */
 import { randomBytes } from "node:crypto";
 import type { Server, ServerWebSocket } from "bun";

@@ -1,6 +1,6 @@
 /**
  * A destructive command returns a plan instead of acting. This file alone decides whether the plan is applied, so no
- * command can forget `--dry-run` or the question (decision 0232).
+ * command can forget `--dry-run` or the question.
  */
 import { formatData, isDataFormat } from "../output/format.ts";
 import { isConfirmed } from "../terminal/confirm.ts";

@@ -152,7 +152,7 @@ export const hostFaults: readonly Fault[] = [
     name: "take port 80",
     what: "the machine reboots, and another process binds port 80 before the agent does",
     async inflict({ victim, last }) {
-      // Restarting only the agent would not free the port (decision 0108).
+      // Restarting only the agent would not free the port.
       await victim.powerOff();
       victim.powerOn();
       const socket = { open: (connection: Bun.Socket) => connection.terminate(), data() {} };

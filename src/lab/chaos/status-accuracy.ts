@@ -1,4 +1,7 @@
-/** Checks that `agent status` reported the application's health accurately. The functions are pure (decision 0105). */
+/**
+ * Checks that `agent status` reported the application's health accurately. The functions are pure
+ * (docs/internals/testing.md#the-verdict-of-a-chaos-run).
+ */
 import type { FaultSpan, TimeSpan, StatusSpan, ChaosTimeline } from "./timeline.ts";
 
 /** Reporting "No problems" for this long during one outage counts as a silent failure. */

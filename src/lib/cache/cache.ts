@@ -2,7 +2,7 @@
  * An LRU cache with a name, a size limit in bytes and an idle timeout, built on lru-cache.
  *
  * A cache reads no clock and starts no timers, so pure modules can use one. Time advances for all of a thread's caches
- * when its owner calls `expireCaches` (decision 0088).
+ * when its owner calls `expireCaches`.
  */
 import { LRUCache } from "lru-cache";
 

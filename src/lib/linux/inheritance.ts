@@ -1,5 +1,6 @@
 /**
- * Resets the state that a process inherits from the shell or service that started it. See execve(2) and decision 0104.
+ * Resets the state that a process inherits from the shell or service that started it. See execve(2) and
+ * docs/internals/runtime.md#nothing-is-inherited-from-the-shell.
  */
 import { readFileSync } from "node:fs";
 import { RLIMIT, SIGCHLD, SIG_SETMASK } from "./numbers.ts";

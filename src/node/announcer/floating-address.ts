@@ -1,6 +1,7 @@
 /**
- * Keeps the API's floating address on one healthy server (decision 0200). The holder answers ARP or NDP for the address
- * while it reaches a quorum. The other servers probe the address, and compete for it in the store when it falls silent.
+ * Keeps the API's floating address on one healthy server (docs/internals/nodes.md#the-floating-api-address). The holder
+ * answers ARP or NDP for the address while it reaches a quorum. The other servers probe the address, and compete for it
+ * in the store when it falls silent.
  */
 import type { ComponentProblem } from "#api/problems/index.ts";
 import { type Cancel, errorMessage, repeat, raceTimeout, type World } from "#lib/base/index.ts";

@@ -1,6 +1,6 @@
 /**
  * Decides where a node may connect on behalf of a namespace. This check is needed because NetworkPolicies do not apply
- * to the node itself (decision 0140).
+ * to the node itself (docs/internals/security.md#the-egress-guard).
  */
 import { type KubeObject, usesBuiltInLoadBalancer, sourceRangesOf } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";

@@ -1,4 +1,7 @@
-/** Verifies this node's images in the background, and repairs the loaded ones (decision 0234). */
+/**
+ * Verifies this node's images in the background, and repairs the loaded ones
+ * (docs/internals/crash-recovery.md#checks-and-repairs).
+ */
 import { raceTimeout, repeat, Semaphore, type World } from "#lib/base/index.ts";
 import { repeatScrub } from "#lib/scrub/index.ts";
 import type { ImageVerification, LocalImageService } from "#node/runtime/images/index.ts";

@@ -101,7 +101,7 @@ export interface KubeletOptions extends Reservations {
   readonly isLeaseOnly?: boolean;
   /**
    * While this returns true, the node renews its lease and reports its unchanged status at fixed wall-clock times, so
-   * that the writes of several nodes share the servers' file system journal commits (decision 0227).
+   * that the writes of several nodes share the servers' file system journal commits.
    */
   readonly alignsWrites?: () => boolean;
   readonly leasePeriodMs?: number;

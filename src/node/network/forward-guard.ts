@@ -1,5 +1,6 @@
 /**
- * Builds the nf_tables table that keeps a node from being an open router, for one IP family (decision 0141). Pure.
+ * Builds the nf_tables table that keeps a node from being an open router, for one IP family
+ * (docs/internals/networking.md#the-forward-guard). Pure.
  *
  * ```
  * prerouting ── new connection to the Service CIDR ──▶ insiders ──▶ routed ──▶ drop

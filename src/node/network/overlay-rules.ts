@@ -1,6 +1,7 @@
 /**
  * Builds the tunnels' nf_tables table for one IP family. It restricts who may send what into the pod network, and lets
- * VXLAN, WireGuard and the probes share a single UDP flow (decision 0127). Pure.
+ * VXLAN, WireGuard and the probes share a single UDP flow (docs/internals/networking.md#one-udp-flow-for-all-tunnels).
+ * Pure.
  *
  * Ports are rewritten statelessly: before connection tracking on egress, and after all firewalls on ingress. The host's
  * firewall therefore sees the same ports as the wire.

@@ -1,7 +1,8 @@
 /**
- * Tests pod connectivity from two network namespaces that are wired exactly like pods (decision 0102). No process runs
- * in the namespaces; this process opens their sockets. The `prober` namespace sends requests. The `echo` namespace
- * replies to the local prober and to the probers of other nodes.
+ * Tests pod connectivity from two network namespaces that are wired exactly like pods
+ * (docs/internals/networking.md#the-network-probe). No process runs in the namespaces; this process opens their
+ * sockets. The `prober` namespace sends requests. The `echo` namespace replies to the local prober and to the probers
+ * of other nodes.
  */
 import { closeSync, openSync } from "node:fs";
 import { anyAddress, type Clock, ipFamilyOf, repeat, raceTimeout } from "#lib/base/index.ts";

@@ -1,4 +1,7 @@
-/** The images and tags that the playground knows, in place of a registry (decision 0231). */
+/**
+ * The images and tags that the playground knows, in place of a registry
+ * (docs/internals/dashboard.md#images-in-the-playground).
+ */
 import type { Container } from "#api/types/core.v1.ts";
 import type { Image } from "#lab/library/public.ts";
 import { lookupTable } from "#lib/base/index.ts";

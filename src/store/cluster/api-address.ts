@@ -1,4 +1,7 @@
-/** The record of the API's floating address: its value, and the server that currently holds it (decision 0200). */
+/**
+ * The record of the API's floating address: its value, and the server that currently holds it
+ * (docs/internals/nodes.md#the-floating-api-address).
+ */
 import * as v from "valibot";
 import { equalJson } from "#lib/base/index.ts";
 import type { Infer } from "#lib/base/schema/index.ts";

@@ -1,7 +1,7 @@
 /**
- * Tracks node liveness without disk writes (decision 0110). Each node has a leased key that exists as long as its
- * heartbeats arrive. A heartbeat only renews the lease in the store leader's memory, after a quorum confirms that
- * leader. Log entries are written only when a node's heartbeats stop or resume.
+ * Tracks node liveness without disk writes (docs/internals/nodes.md#heartbeats). Each node has a leased key that exists
+ * as long as its heartbeats arrive. A heartbeat only renews the lease in the store leader's memory, after a quorum
+ * confirms that leader. Log entries are written only when a node's heartbeats stop or resume.
  */
 import * as v from "valibot";
 import type { Cancel, World } from "#lib/base/index.ts";

@@ -1,5 +1,5 @@
 /**
- * Decides whether a server may replace its failed replica (decision 0236). Pure.
+ * Decides whether a server may replace its failed replica (docs/internals/store.md#replacing-a-failed-replica). Pure.
  *
  * A replacement only gives the server's record a new member ID. membership-plan.ts then removes the old member, adds the
  * new member as a learner, and promotes it once it has caught up. The old ID is never used again, because a voter that

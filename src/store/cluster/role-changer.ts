@@ -1,6 +1,7 @@
 /**
- * Promotes, demotes and removes servers for an administrator (decision 0195). Runs on any server: it checks the change
- * against the live members, edits the records, and waits until the leader has committed the resulting configuration.
+ * Promotes, demotes and removes servers for an administrator (docs/internals/nodes.md#membership-changes). Runs on any
+ * server: it checks the change against the live members, edits the records, and waits until the leader has committed
+ * the resulting configuration.
  */
 import { equalJson, sleep, type World } from "#lib/base/index.ts";
 import { type Storage, StorageError, type TxnRequest } from "#store/mvcc/index.ts";

@@ -59,7 +59,7 @@ export class Compactor {
 
   #arm(keepMs: number): void {
     if (this.#timer !== undefined || this.#revision <= Math.max(1, this.#compactRevision)) return;
-    // Follows the wall clock, to share a file system journal commit with other periodic writes (decision 0221).
+    // Follows the wall clock, to share a file system journal commit with other periodic writes.
     const intervalMs = keepMs / recordsPerAge;
     this.#timer = this.#clock.after(intervalMs - (this.#clock.now() % intervalMs), () => {
       this.#timer = undefined;

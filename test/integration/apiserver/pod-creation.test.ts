@@ -1,4 +1,4 @@
-/** Clients must not be able to tell whether the pod template cache (decision 0029) is enabled. */
+/** Clients must not be able to tell whether the pod template cache is enabled. */
 import { beforeAll, describe, expect, test } from "bun:test";
 import { createClient, resourceReferences } from "#api/client/index.ts";
 import type { UserInfo } from "#apiserver/index.ts";

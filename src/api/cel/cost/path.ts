@@ -3,7 +3,7 @@
  *
  * cel-go stores paths in Go slices, so two paths that extend the same parent can alias their last element, and the
  * later one overwrites it. This makes some estimates too low, and existing CRDs may depend on that. Paths here
- * therefore alias in the same way (decision 0021).
+ * therefore alias in the same way.
  */
 export class VariablePath {
   static readonly none = new VariablePath([], 0);

@@ -1,4 +1,7 @@
-/** Rejects rules that could take too long on the largest object that their schema allows (decision 0021). */
+/**
+ * Rejects rules that could take too long on the largest object that their schema allows
+ * (docs/internals/api-server.md#cel).
+ */
 import { estimateCost } from "#api/cel/index.ts";
 import { type FieldError, forbiddenField } from "#api/index.ts";
 import { celTypeOf } from "../cel-type.ts";

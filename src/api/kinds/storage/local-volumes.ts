@@ -1,5 +1,6 @@
 /**
- * Local volume conventions shared by controllers, kubelets and the CLI (decision 0098).
+ * Local volume conventions shared by controllers, kubelets and the CLI
+ * (docs/internals/volumes.md#where-a-volumes-files-are).
  *
  * The PersistentVolume records the node and directory that hold the data. A move or restore fills a directory with a
  * new name, and then updates both in one write. An old directory is therefore never mounted again, even if its node

@@ -2,7 +2,7 @@
  * Volumes that any node can reach but only one node may write to. Kubernetes enforces this only through attachments, so
  * the scheduler, the node controller and the problem rules share these helpers.
  *
- * @see docs/decisions/0156-one-writer-for-a-volume.md
+ * @see docs/internals/volumes.md#one-writer-for-a-readwriteonce-volume
  */
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "../../types/core.v1.ts";
 import { notReadyTaint, unreachableTaint } from "../core/v1/pod/default-tolerations.ts";

@@ -1,4 +1,7 @@
-/** Decides whether a client may run a command in a container as another user (decision 0185). */
+/**
+ * Decides whether a client may run a command in a container as another user
+ * (docs/internals/security.md#running-a-command-as-another-user).
+ */
 import { badRequest, forbidden, isReason } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { type ResourceRequest, writeRequest } from "../request.ts";

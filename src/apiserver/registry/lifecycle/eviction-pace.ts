@@ -1,6 +1,7 @@
 /**
  * Implements `kubun.dev/evict-one-at-a-time`: an eviction waits while another replica is being replaced. Unlike a
- * PodDisruptionBudget, it waits only for a replacement that is making progress (decision 0201). Pure.
+ * PodDisruptionBudget, it waits only for a replacement that is making progress
+ * (docs/internals/controllers.md#paced-evictions). Pure.
  */
 import { findCondition, isConditionTrue, parseTime } from "#api/index.ts";
 import type { ReplicaSet } from "#api/types/apps.v1.ts";

@@ -1,4 +1,7 @@
-/** Leader election renews Leases every few seconds, so renewals share their disk syncs (decision 0221). */
+/**
+ * Leader election renews Leases every few seconds, so renewals share their disk syncs
+ * (docs/internals/store.md#sharing-disk-syncs).
+ */
 import type { Draft } from "#api/index.ts";
 import { nodeLeaseNamespace } from "#api/kubun/index.ts";
 import type { Lease } from "#api/types/coordination.v1.ts";

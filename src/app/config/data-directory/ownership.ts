@@ -2,7 +2,7 @@
  * Decides which entries in a data directory belong to kubun. The directory may be the root of a disk that also holds
  * the user's files, so cleanups delete only the entries recognized here.
  *
- * @see docs/decisions/0155-delete-by-ownership.md
+ * @see docs/internals/crash-recovery.md#what-cleanup-may-delete
  */
 import { existsSync, lstatSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
 import { dirname, join, relative } from "node:path";

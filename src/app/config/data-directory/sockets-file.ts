@@ -1,6 +1,6 @@
 /**
  * Some subprocesses keep serving their ports after the agent exits, so that a restart drops no traffic. For each such
- * subprocess, a file lists its running processes and their sockets (decision 0108).
+ * subprocess, a file lists its running processes and their sockets (docs/internals/ingress.md#the-proxys-process).
  */
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";

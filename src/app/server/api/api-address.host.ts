@@ -1,4 +1,7 @@
-/** Applies `--api-address`, and takes part in holding the cluster's floating API address (decision 0200). */
+/**
+ * Applies `--api-address`, and takes part in holding the cluster's floating API address
+ * (docs/internals/nodes.md#the-floating-api-address).
+ */
 import type { ComponentProblem } from "#api/problems/index.ts";
 import { type Cancel, equalJson, errorMessage, joinHostPort, raceTimeout } from "#lib/base/index.ts";
 import { apiAddressKey, ApiAddressLease } from "#store/cluster/index.ts";

@@ -1,6 +1,6 @@
 /**
- * Looks after a server whose replica has failed, while its pods run in offline mode (decision 0236). Every repair ends
- * in a restart of the node:
+ * Looks after a server whose replica has failed, while its pods run in offline mode
+ * (docs/internals/store.md#replacing-a-failed-replica). Every repair ends in a restart of the node:
  *
  * - A replica that stopped while running is opened again as soon as its disk can be written.
  * - A replica that did not open is replaced with the consent of the other servers. It is also opened again when its

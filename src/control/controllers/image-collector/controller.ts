@@ -1,4 +1,7 @@
-/** Deletes the loaded images that have had neither a tag nor a user for an hour (decision 0213). */
+/**
+ * Deletes the loaded images that have had neither a tag nor a user for an hour
+ * (docs/internals/images.md#digests-outlive-tags).
+ */
 import {
   type Client,
   findDanglingImages,

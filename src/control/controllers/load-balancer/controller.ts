@@ -1,7 +1,8 @@
 /**
  * Assigns addresses to LoadBalancer Services. The Services share the nodes' ports, so they are all planned together
- * from one snapshot. This controller is the only allocator of ports on the nodes (decision 0139). Gateways and Compose
- * projects request their ports by creating Services, and the controller also accounts for the host ports of pods.
+ * from one snapshot. This controller is the only allocator of ports on the nodes
+ * (docs/internals/networking.md#ports-on-nodes). Gateways and Compose projects request their ports by creating
+ * Services, and the controller also accounts for the host ports of pods.
  */
 import { createWriteTracker, type EventReport, resourceReferences } from "#api/client/index.ts";
 import {

@@ -1,7 +1,7 @@
 /**
  * A pinned pod can run only on its current node. Evicting it would stop it with no replacement elsewhere, so it is kept
- * while the node is unreachable or not ready (decision 0093). So are the pods that stay on a node that has shut down
- * (decision 0197).
+ * while the node is unreachable or not ready (docs/internals/nodes.md#pinned-pods). So are the pods that stay on a node
+ * that has shut down.
  */
 import { type InformerSet, resourceReferences } from "#api/client/index.ts";
 import {

@@ -1,4 +1,4 @@
-/** Decides which pods leave a node that shuts down, and how. Pure. See decision 0197. */
+/** Decides which pods leave a node that shuts down, and how (docs/internals/nodes.md#shutdown). Pure. */
 import {
   type PvcAffinityLookup,
   controllerOf,

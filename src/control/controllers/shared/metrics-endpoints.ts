@@ -1,4 +1,6 @@
-/** Endpoints for a Service that exposes the metrics of a node component (decision 0122). */
+/**
+ * Endpoints for a Service that exposes the metrics of a node component (docs/internals/diagnostics.md#metrics-ports).
+ */
 import type { Informer } from "#api/client/index.ts";
 import { keyOf, serverLabel } from "#api/index.ts";
 import { metricsAddressOf, metricsPortsAnnotation, scrapeTargetOf } from "#api/kubun/index.ts";

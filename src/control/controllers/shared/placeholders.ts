@@ -1,6 +1,6 @@
 /**
  * Maintains placeholder CRDs: definitions that kubun bundles for other projects' APIs, such as the Gateway API, and
- * that the project's own CRDs can replace (decision 0118).
+ * that the project's own CRDs can replace.
  */
 import { isPlaceholderCrd, isReason, type Manifest, placeholderVersion } from "#api/index.ts";
 import { type Client, resourceReferences } from "#api/client/index.ts";

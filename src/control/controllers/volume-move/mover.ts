@@ -1,6 +1,6 @@
 /**
- * The phases of a volume move (decision 0098). Each method does the remaining work of its phase and returns the next
- * status. All are idempotent, so a new leader resumes where the previous one stopped.
+ * The phases of a volume move (docs/internals/volumes.md#the-order-of-a-move). Each method does the remaining work of
+ * its phase and returns the next status. All are idempotent, so a new leader resumes where the previous one stopped.
  *
  * ```
  * Pending       chooses the target node

@@ -90,7 +90,7 @@ export interface FilterStatus {
   readonly reasons: readonly string[];
   /** Whether removing other pods could make the node fit. */
   readonly isResolvable: boolean;
-  /** An error keeps the pod off all nodes (decision 0028). The engine checks for errors only in `devices` filters. */
+  /** An error keeps the pod off all nodes. The engine checks for errors only in `devices` filters. */
   readonly isError?: boolean;
 }
 

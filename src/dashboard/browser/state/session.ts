@@ -1,4 +1,4 @@
-/** Signing in and out (docs/decisions/0068-dashboard-sign-in.md). */
+/** Signing in and out (docs/internals/dashboard.md#signing-in). */
 import { effect, signal } from "@preact/signals";
 import { ApiError } from "#api/index.ts";
 import type { SelfSubjectReview } from "#api/types/authentication.v1.ts";

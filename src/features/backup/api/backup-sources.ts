@@ -1,6 +1,7 @@
 /**
- * Lists the persistent storage that pods write to, and whether backups include it (decision 0147). Backups, `agent
- * status`, `agent volume list` and the dashboard all use this list, so they cannot disagree.
+ * Lists the persistent storage that pods write to, and whether backups include it
+ * (docs/internals/backups.md#what-is-saved). Backups, `agent status`, `agent volume list` and the dashboard all use
+ * this list, so they cannot disagree.
  */
 import {
   containersOf,

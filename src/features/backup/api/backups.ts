@@ -1,4 +1,4 @@
-/** Backup types and pure helpers shared by controllers, kubelets, the CLI and the dashboard (decision 0099). */
+/** Backup types and pure helpers shared by controllers, kubelets, the CLI and the dashboard. */
 import { type HostPathTarget, parseTime } from "#api/index.ts";
 import type { DamagedFile, Repository, RepositoryAccess, ResticSnapshot } from "../restic/index.ts";
 import type { Backup, RepositoryName, BackedUpVolume, SnapshotCopy } from "./kinds/backup.ts";
@@ -178,7 +178,7 @@ export const isInFuture = (time: string | undefined, nowMs: number): boolean =>
 export const backupSequenceOf = ({ status }: Backup): number =>
   status === undefined ? Number.MAX_SAFE_INTEGER : (status.sequence ?? 0);
 
-/** Orders backups from oldest to newest (decision 0145). */
+/** Orders backups from oldest to newest (docs/internals/backups.md#the-order-of-backups). */
 export const compareBackups = (a: Backup, b: Backup): number =>
   backupSequenceOf(a) - backupSequenceOf(b) || backupTimeOf(a).localeCompare(backupTimeOf(b));
 

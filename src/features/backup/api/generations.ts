@@ -1,7 +1,7 @@
 /**
- * Password generations (decision 0137). restic keeps a repository's master key when its password changes, so a password
- * that replaces a stolen one needs new repositories. Such a password begins with its generation, which is appended to
- * the repositories' directory names. The generation of any other password is the empty string.
+ * Password generations. restic keeps a repository's master key when its password changes, so a password that replaces a
+ * stolen one needs new repositories. Such a password begins with its generation, which is appended to the repositories'
+ * directory names. The generation of any other password is the empty string.
  *
  * Passwords are in base64, as in the `data` of a target's Secret.
  */

@@ -44,7 +44,7 @@ export async function openRestoreSource(io: Io, options: RestoreSourceOptions) {
   const location = { url: repositoryUrl(url, name), label, credentials };
   const warn = (id: string) =>
     io.error(`Warning: the snapshot ${id} in ${label} is unreadable, so a backup may be missing.\n`);
-  // Nodes never learn the derived password, so they cannot forge a repository that this password opens (decision 0137).
+  // Nodes never learn the derived password, so they cannot forge a repository that this password opens.
   let repository = restic.open({ ...location, password: await deriveClusterPassword(password) }, io.signal);
   const readAsFormat1 = async (error: unknown) => {
     if (!(error instanceof ResticError && error.reason === "WrongPassword")) throw error;

@@ -1,8 +1,8 @@
 /**
  * Opens the repositories in one backup target, for this server and for the kubelets that it sends jobs to.
  *
- * The storage is not trusted (decision 0137). Each repository has its own password, and is used only after its master
- * key matches the digest pinned in the store.
+ * The storage is not trusted (docs/internals/backups.md#passwords-and-pinned-keys). Each repository has its own
+ * password, and is used only after its master key matches the digest pinned in the store.
  */
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { isNodeReady, isReason, kubeletEndpointOf, kubeletPortDefault } from "#api/index.ts";

@@ -1,6 +1,6 @@
 /**
- * Restores host paths on this node, and keeps pods from starting with an empty directory in the meantime (decision
- * 0147).
+ * Restores host paths on this node, and keeps pods from starting with an empty directory in the meantime
+ * (docs/internals/backups.md#what-is-saved).
  */
 import { dirname } from "node:path/posix";
 import { type Client, undefinedIfNotFound, isOffline, type ResourceReference } from "#api/client/index.ts";

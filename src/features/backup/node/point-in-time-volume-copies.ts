@@ -1,4 +1,4 @@
-/** Gives restic a point-in-time view or copy of volumes (decision 0100). */
+/** Gives restic a point-in-time view or copy of volumes (docs/internals/backups.md#reading-idle-volumes-in-place). */
 import type { Pod } from "#api/types/core.v1.ts";
 import { type KubeletExtensionContext, temporaryMountsDirectoryOf } from "#node/kubelet/public.ts";
 import { snapshotContents } from "../api/backups.ts";

@@ -54,7 +54,8 @@ export function serveBackups(
     await probe(location.directory);
     return kept.list(location);
   });
-  // The token is sent as the basic auth password. Decision 0099 explains why restic gets no client certificate.
+  // The token is sent as the basic auth password. restic gets no client certificate, because it follows redirects,
+  // and a hostile repository host could make it present the certificate to another kubelet.
   router.serveRaw(`${repositoryPath}*`, async (request, path) => {
     const [, credentials = ""] = /^Basic ([\w+/]+=*)$/.exec(request.headers.get("Authorization") ?? "") ?? [];
     const repository = kept.find(tokenOf(credentials));

@@ -1,4 +1,7 @@
-/** Derives repository passwords from the user's password (decision 0137). All passwords are in base64. */
+/**
+ * Derives repository passwords from the user's password (docs/internals/backups.md#passwords-and-pinned-keys). All
+ * passwords are in base64.
+ */
 import { scrypt } from "node:crypto";
 
 /**

@@ -1,5 +1,5 @@
 /**
- * The host files that are visible in restic's sandbox, besides the directory that it works on (decision 0138). Pure.
+ * The host files that are visible in restic's sandbox, besides the directory that it works on. Pure.
  */
 import { lookupTable } from "#lib/base/index.ts";
 import { type SandboxPath, sandboxSystemPaths } from "#lib/linux/index.ts";

@@ -1,5 +1,6 @@
 /**
- * Redacts secrets from the `agent support` archive, in three steps (docs/decisions/0073):
+ * Redacts secrets from the `agent support` archive, in three steps
+ * (docs/internals/diagnostics.md#redaction-in-support-archives):
  *
  * 1. Remove every text from objects that `harmless.ts` does not declare harmless.
  * 2. Remove every occurrence of those values from messages and logs.

@@ -1,4 +1,4 @@
-/** Determines what problems mean for applications (decision 0219). */
+/** Determines what problems mean for applications (docs/internals/diagnostics.md#the-timeline). */
 import { composeProjectLabel } from "#api/application/index.ts";
 import { backendsOf, findCondition, isConditionTrue, keyOf } from "#api/index.ts";
 import { hasKeepPodsLabel, isShutDown } from "#api/kubun/index.ts";

@@ -1,4 +1,7 @@
-/** The containers of a local cluster, and its entries in the user's kubeconfig (decision 0116). Pure. */
+/**
+ * The containers of a local cluster, and its entries in the user's kubeconfig
+ * (docs/internals/nodes.md#nodes-in-containers). Pure.
+ */
 import type { ContainerCreateOptions } from "dockerode";
 import { dumpYaml, parseYamlDocuments } from "#api/index.ts";
 import { UsageError } from "#cli/index.ts";

@@ -1,4 +1,7 @@
-/** How the timeline is kept in the store, where no API request can write it (decision 0219). */
+/**
+ * How the timeline is kept in the store, where no API request can write it
+ * (docs/internals/diagnostics.md#the-timeline).
+ */
 import * as v from "valibot";
 import { decodeVersionedJson, type Infer, opaqueObject } from "#lib/base/schema/index.ts";
 import type { TimelineEntry } from "./timeline.ts";

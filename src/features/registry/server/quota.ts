@@ -1,4 +1,4 @@
-/** Limits the disk space that a namespace's images take (decision 0214). Pure. */
+/** Limits the disk space that a namespace's images take. Pure. */
 import * as v from "valibot";
 import { type ClusterImage, type Draft, storageBytes } from "#api/index.ts";
 import type { Namespace } from "#api/types/core.v1.ts";

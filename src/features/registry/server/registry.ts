@@ -1,4 +1,7 @@
-/** Routes each request to the cluster-wide repositories, or to those of a namespace (decision 0214). */
+/**
+ * Routes each request to the cluster-wide repositories, or to those of a namespace
+ * (docs/internals/images.md#a-namespaces-own-images).
+ */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { createClient, resourceReferences, type Transport } from "#api/client/index.ts";

@@ -1,7 +1,7 @@
 /**
- * Implements pull and push from the OCI Distribution Specification 1.1 (decision 0115). Requests arrive already
- * authenticated and authorized by the API server. A pushed image is loaded on this node, and its ClusterImages are
- * written as the caller.
+ * Implements pull and push from the OCI Distribution Specification 1.1 (docs/internals/images.md#the-registry).
+ * Requests arrive already authenticated and authorized by the API server. A pushed image is loaded on this node, and
+ * its ClusterImages are written as the caller.
  */
 import { readdirSync } from "node:fs";
 import type { Client } from "#api/client/index.ts";

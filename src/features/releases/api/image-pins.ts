@@ -1,6 +1,6 @@
 /**
- * Resolves an application's image names to digests (decision 0213). A name keeps the digest of the last release, unless
- * it has been built, loaded or pulled since.
+ * Resolves an application's image names to digests (docs/internals/images.md#resolving-names-for-a-deployment). A name
+ * keeps the digest of the last release, unless it has been built, loaded or pulled since.
  */
 import * as v from "valibot";
 import { listLoadedImages, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";

@@ -1,4 +1,7 @@
-/** Decides when replicated volumes are fenced and when they fail over (decision 0243). Pure. */
+/**
+ * Decides when replicated volumes are fenced and when they fail over
+ * (docs/internals/volumes.md#the-order-of-a-failover). Pure.
+ */
 import {
   fenceTimeoutMsOf,
   findCondition,

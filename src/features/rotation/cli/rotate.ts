@@ -1,6 +1,7 @@
 /**
- * The steps of a credential rotation, in order (decision 0202). A secret is replaced only after everything that could
- * read it. All progress is in the store, so an interrupted rotation continues by running the same steps again.
+ * The steps of a credential rotation, in order (docs/internals/security.md#rotation-after-a-theft). A secret is
+ * replaced only after everything that could read it. All progress is in the store, so an interrupted rotation continues
+ * by running the same steps again.
  */
 import { callAdminSocket } from "#app/index.ts";
 import type { PrintReport } from "#cli/index.ts";

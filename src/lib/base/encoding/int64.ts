@@ -1,6 +1,6 @@
 /**
- * JSON with 64-bit integers (decision 0119). An integer is a number up to 2^53 and a bigint above, so each has one
- * representation and `===` works.
+ * JSON with 64-bit integers (docs/internals/api-server.md#large-integers). An integer is a number up to 2^53 and a
+ * bigint above, so each has one representation and `===` works.
  */
 
 /** Comparisons work with both forms. Arithmetic needs `Number(value)` or `BigInt(value)`. */

@@ -5,7 +5,7 @@
  * A mirror is removed before its file changes, and written again afterwards, so a crash can lose it but never leaves it
  * stale. The functions in files.ts do that for every file that has one.
  *
- * @see docs/decisions/0234-scrub-and-heal.md
+ * @see docs/internals/crash-recovery.md#checks-and-repairs
  */
 import { existsSync, lstatSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { crc32 } from "../encoding/crc32.ts";

@@ -1,6 +1,7 @@
 /**
- * Validates data from other nodes, disk and child processes against valibot schemas (decision 0169). This is a separate
- * entry point, so that the shim does not load valibot.
+ * Validates data from other nodes, disk and child processes against valibot schemas
+ * (docs/internals/structure.md#schemas-at-the-boundaries). This is a separate entry point, so that the shim does not
+ * load valibot.
  *
  * These functions return their input, not a copy. Unknown fields are therefore preserved, and a record re-encodes to
  * the bytes that it was read from. Schema transformations and defaults have no effect.

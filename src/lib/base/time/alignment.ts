@@ -1,4 +1,7 @@
-/** Aligns periodic work, so that it shares a wakeup or a journal commit with other periodic work (decision 0227). Pure. */
+/**
+ * Aligns periodic work, so that it shares a wakeup or a journal commit with other periodic work
+ * (docs/internals/performance.md#periodic-work). Pure.
+ */
 import type { Clock } from "../world.ts";
 
 /** A timer may fire this long before the time that it was aligned to, because clocks round and drift. */

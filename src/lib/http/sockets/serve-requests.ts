@@ -1,7 +1,7 @@
 /**
- * Serves a `Request`-to-`Response` handler on a port, for the API server and the kubelet (decision 0002). It accounts
- * for all memory that a connection holds. Unauthenticated clients share one memory budget and one CPU budget across all
- * of the process's ports (decision 0136).
+ * Serves a `Request`-to-`Response` handler on a port, for the API server and the kubelet
+ * (docs/internals/api-server.md#the-listener). It accounts for all memory that a connection holds. Unauthenticated
+ * clients share one memory budget and one CPU budget across all of the process's ports.
  */
 import { X509Certificate } from "node:crypto";
 import { type Clock, ConnectionLimiter, type ConnectionUsage, type Logger, clientSubnetOf } from "#lib/base/index.ts";

@@ -1,6 +1,6 @@
 /**
- * Applies kubun's container options, for which the Pod spec has no fields, to the runtime configuration (decision
- * 0113).
+ * Applies kubun's container options, for which the Pod spec has no fields, to the runtime configuration
+ * (docs/internals/applications.md#docker-options).
  */
 import { type ContainerOptions, imageRepositoryOf, serviceAliasesOf, ulimitNames } from "#api/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";

@@ -227,7 +227,7 @@ export function createImageManager(options: {
     );
   }
 
-  /** @see docs/decisions/0199-restart-without-a-registry.md */
+  /** @see docs/internals/runtime.md#restarting-without-a-registry */
   async function previousImageOf(request: ImageRequest): Promise<ImageStatus | undefined> {
     const { previousImageId } = request;
     if (!previousImageId) return undefined;

@@ -1,7 +1,7 @@
 /**
- * Sends node heartbeats (decision 0110). Unlike a lease renewal, a heartbeat causes no write to the store. The node
- * lease is renewed only rarely, and whenever the servers may have missed heartbeats. If the API server does not support
- * heartbeats, the lease is renewed in place of every heartbeat.
+ * Sends node heartbeats (docs/internals/nodes.md#heartbeats). Unlike a lease renewal, a heartbeat causes no write to
+ * the store. The node lease is renewed only rarely, and whenever the servers may have missed heartbeats. If the API
+ * server does not support heartbeats, the lease is renewed in place of every heartbeat.
  */
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import { ApiError, type Draft, formatMicroTime, isReason } from "#api/index.ts";

@@ -1,4 +1,6 @@
-/** Decides which pods the kubelet runs from its offline cache. Pure. See decision 0130 for the reasoning. */
+/**
+ * Decides which pods the kubelet runs from its offline cache (docs/internals/nodes.md#which-pods-start-offline). Pure.
+ */
 import { controllerOf, type Draft, fenceTimeoutMsOf, isLocalVolume, isPinnedToNode } from "#api/index.ts";
 import { keepPodsLabel, hasKeepPodsLabel } from "#api/kubun/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";

@@ -1,5 +1,6 @@
 /**
- * Fences the pods of replicated volumes, for as long as those volumes can fail over (decision 0243).
+ * Fences the pods of replicated volumes, for as long as those volumes can fail over
+ * (docs/internals/volumes.md#the-order-of-a-failover).
  *
  * A failover relies on the `fenced` mark in the node's LocalVolumeInventory, so the order of the steps is what prevents
  * two writers:

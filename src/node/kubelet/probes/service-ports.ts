@@ -1,6 +1,7 @@
 /**
- * Finds the ports to which Services send connections that a ready pod refuses (decision 0230). A pod whose ports are
- * all open is not checked again until its containers or target ports change, so a healthy node runs no timer.
+ * Finds the ports to which Services send connections that a ready pod refuses
+ * (docs/internals/diagnostics.md#recorded-causes). A pod whose ports are all open is not checked again until its
+ * containers or target ports change, so a healthy node runs no timer.
  */
 import { isConditionTrue, selectorFromLabels, selectorMatches } from "#api/index.ts";
 import { formatClosedPorts, tcpTargetPortsOf } from "#api/kubun/index.ts";

@@ -1,6 +1,6 @@
 /**
  * Serves the metrics ports of the node's other components. A port is open only while a Service selects it, and every
- * request needs a bearer token (decision 0122).
+ * request needs a bearer token (docs/internals/diagnostics.md#metrics-ports).
  */
 import { type Client, createWorkQueue, type Informer, resourceReferences, type WorkQueue } from "#api/client/index.ts";
 import {

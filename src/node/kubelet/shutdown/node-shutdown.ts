@@ -1,5 +1,6 @@
 /**
- * Graceful node shutdown: takes the node out of service, and then stops its pods by priority (decision 0197).
+ * Graceful node shutdown: takes the node out of service, and then stops its pods by priority
+ * (docs/internals/nodes.md#shutdown).
  *
  * @see k8s.io/kubernetes/pkg/kubelet/nodeshutdown
  */

@@ -2,7 +2,7 @@
  * Checks that mounted network and FUSE file systems still work. A process blocks without an error on a server that is
  * down, and a mount stays in place after its FUSE daemon has exited, so in both cases the pod keeps looking healthy.
  *
- * @see docs/decisions/0191-broken-mounts.md
+ * @see docs/internals/volumes.md#broken-mounts
  */
 import { keyOf, type KubeObject } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";

@@ -1,4 +1,7 @@
-/** Imports and exports local volumes, for the exec command `kubun.dev/volume` (decision 0217). */
+/**
+ * Imports and exports local volumes, for the exec command `kubun.dev/volume`
+ * (docs/internals/volumes.md#the-order-of-an-import).
+ */
 import { basename } from "node:path/posix";
 import { type Client, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
 import { claimUsersOf, isLocalVolume, isMountOnlyPod, newVolumeDirectoryName, storageBytes } from "#api/index.ts";

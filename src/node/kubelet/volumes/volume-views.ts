@@ -1,7 +1,7 @@
 /**
  * Exposes pod volumes at upstream's paths under the driver directory, where backup agents such as Velero expect them
- * (decision 0062). Such a "view" is a bind mount, or a symlink to a device. Containers do not use the views, so pods
- * also run without them.
+ * (docs/internals/volumes.md#csi-volumes). Such a "view" is a bind mount, or a symlink to a device. Containers do not
+ * use the views, so pods also run without them.
  */
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { PersistentVolume, Pod, Volume } from "#api/types/core.v1.ts";

@@ -1,4 +1,7 @@
-/** Detects the host's firewalls, and keeps one IP family's pod traffic allowed in each (decision 0101). */
+/**
+ * Detects the host's firewalls, and keeps one IP family's pod traffic allowed in each
+ * (docs/internals/networking.md#host-firewalls).
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { type Diagnosis, errorMessage, type IpFamily, type Logger } from "#lib/base/index.ts";
 import { NftSocket } from "#lib/netlink/index.ts";

@@ -1,6 +1,6 @@
 /**
- * Finds the nodes whose pods this node cannot reach, within a second and without the API server (decision 0192). It
- * pings a peer only while traffic flows to the peer's pods.
+ * Finds the nodes whose pods this node cannot reach, within a second and without the API server
+ * (docs/internals/networking.md#ejecting-dead-peers). It pings a peer only while traffic flows to the peer's pods.
  */
 import {
   type Cancel,

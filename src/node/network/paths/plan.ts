@@ -1,6 +1,6 @@
 /**
- * Decides the path between two nodes (decision 0127). Every rule is symmetric and reads only published data, so both
- * ends and their relay agree. Pure.
+ * Decides the path between two nodes (docs/internals/networking.md#choosing-an-encapsulation). Every rule is symmetric
+ * and reads only published data, so both ends and their relay agree. Pure.
  *
  * A hop counts as open as long as either end reports it as open. A node whose agent is down cannot reconfigure itself,
  * so that node's last report keeps the other end from switching to a different path on its own.

@@ -1,6 +1,6 @@
 /**
  * The launcher is a static executable of 500 bytes that runs a list of system calls. The shim starts it instead of
- * forking itself, which would copy its page tables, and give the child the secrets of all pods (decision 0244). Pure.
+ * forking itself, which would copy its page tables, and give the child the secrets of all pods. Pure.
  *
  * Its standard input is an *image* of its memory, made of 8-byte words:
  *

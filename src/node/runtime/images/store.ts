@@ -10,7 +10,7 @@
  * ```
  *
  * Blobs and layers are durable before the record that names them, and a record is removed durably before its layers.
- * Each record has a mirror (decision 0234).
+ * Each record has a mirror.
  */
 import {
   closeSync,

@@ -1,6 +1,6 @@
 /**
  * kubun bundles CRDs for some third-party kinds. Each is a placeholder until a user installs the project's own CRD
- * (decision 0118).
+ * (docs/internals/api-server.md#placeholder-crds).
  */
 import { equalJson, getKey, type JsonObject } from "#lib/base/index.ts";
 import type { Draft, KubeObject } from "#api/meta/object.ts";

@@ -1,4 +1,11 @@
-/** Reads DER (X.690): elements with tag, length and content. Decision 0211 explains why it is not a library. */
+/**
+ * Reads DER (X.690): elements with tag, length and content.
+ *
+ * `lib/pki` encodes and signs with `@peculiar/asn1-x509`, but admission parses untrusted input on the API server's
+ * thread. That library would block the thread for over 100 ms on a crafted request, or on a legitimate trust bundle of
+ * 40 kB, so a size limit would not help. It also returns a VisibleString as hexadecimal text, which the check for
+ * reserved groups would have to decode, and it would add to the playground's bundle and to a server's memory.
+ */
 export interface DerElement {
   readonly tag: number;
   readonly content: Uint8Array;

@@ -1,4 +1,4 @@
-/** The BackupRule kind, which includes a volume or host path in backups or excludes it (decision 0147). */
+/** The BackupRule kind, which includes a volume or host path in backups or excludes it. */
 import { defineBundledKind, describedStringProperty, objectProperty } from "#api/bundled/index.ts";
 import type { LiveObject } from "#api/index.ts";
 

@@ -1,4 +1,7 @@
-/** The DamagedRepository kind, which records damage independently of any Backup (decision 0235). */
+/**
+ * The DamagedRepository kind, which records damage independently of any Backup
+ * (docs/internals/backups.md#verification-and-repair).
+ */
 import {
   arrayProperty,
   defineBundledKind,

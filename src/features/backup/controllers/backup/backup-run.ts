@@ -1,12 +1,12 @@
 /**
- * One attempt at a backup (decision 0099).
+ * One attempt at a backup (docs/internals/backups.md#repositories).
  *
  *     plan ──► the volumes of each node ──┬──► the store, its keys, and the list of all other parts
  *          ├─► the objects ───────────────┤
  *          └─► the images ────────────────┘
  *
  * The store is saved last, so any backup that a restore finds in a repository is complete. If the other parts are slow, the
- * store is also saved early, so that neither a tenant's hook nor a worker can delay it (decision 0138).
+ * store is also saved early, so that neither a tenant's hook nor a worker can delay it.
  */
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import {
@@ -291,8 +291,7 @@ export class BackupRun {
     const passwords = await this.#nodePasswords(repositories);
     using staged = await this.#context.engine.stageState({ ...this.#backup, status }, passwords);
     return await this.#saveHere(repositories, names, snapshotContents.state, async (repository, options) => {
-      // Each repository has its own counter, because a repository outlives Backup objects and even clusters (decision
-      // 0145).
+      // Each repository has its own counter, because a repository outlives Backup objects and even clusters.
       const sequence = Math.max(0, ...(await repository.snapshots()).map(snapshotSequenceOf)) + 1;
       const tags = [...options.tags, ...moreTags, `sequence=${sequence}`];
       return repository.saveDirectory(staged.path, { ...options, tags });

@@ -1,4 +1,7 @@
-/** Checks and repairs repositories, and records what remains damaged (decision 0235). */
+/**
+ * Checks and repairs repositories, and records what remains damaged
+ * (docs/internals/backups.md#verification-and-repair).
+ */
 import { deleteObject } from "#control/controllers/public.ts";
 import { equalJson, errorMessage } from "#lib/base/index.ts";
 import { finishedBackups, repositoryHostOf, snapshotTagOf } from "../../api/backups.ts";

@@ -1,6 +1,7 @@
 /**
- * Checks that the copies of all backups still exist, and starts a new backup when a copy is lost (decision 0146). The
- * work queue is keyed by location. The check writes a status only when its result changes.
+ * Checks that the copies of all backups still exist, and starts a new backup when a copy is lost
+ * (docs/internals/backups.md#checking-that-copies-exist). The work queue is keyed by location. The check writes a
+ * status only when its result changes.
  */
 import { resourceReferences } from "#api/client/index.ts";
 import { isNodeReady } from "#api/index.ts";

@@ -1,5 +1,5 @@
 /**
- * Restores a directory or file on a node (decision 0147). Both phases are idempotent.
+ * Restores a directory or file on a node (docs/internals/backups.md#what-is-saved). Both phases are idempotent.
  *
  * - Pending: choose the node.
  * - Restoring: have the node restore the files, move rules and workloads if the node changed, and restart the pods.

@@ -1,6 +1,6 @@
 /**
- * Decides which claim backs an anonymous volume (decision 0184). As in Docker, a new container inherits the volumes of
- * the container that it replaces, and otherwise gets new ones. Pure.
+ * Decides which claim backs an anonymous volume (docs/internals/applications.md#anonymous-volumes). As in Docker, a new
+ * container inherits the volumes of the container that it replaces, and otherwise gets new ones. Pure.
  */
 import type { Manifest } from "#api/index.ts";
 import type { DaemonSet, Deployment } from "#api/types/apps.v1.ts";

@@ -1,5 +1,6 @@
 /**
- * Decides where a bind mount leads (decision 0215). An absolute path is a path on a node. For a relative path:
+ * Decides where a bind mount leads (docs/internals/applications.md#relative-paths). An absolute path is a path on a
+ * node. For a relative path:
  *
  *     this checkout is on the node ──────────────► the path itself, as in Docker
  *     the project runs from a checkout on a node ─► the path in that checkout, unless it is read-only and was edited

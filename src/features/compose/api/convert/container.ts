@@ -1,4 +1,4 @@
-/** Converts a service's process settings into a container and its options (decision 0113). */
+/** Converts a service's process settings into a container and its options. */
 import { hasLiteralPassword } from "#api/application/index.ts";
 import { type ContainerOptions, isNamespacedSysctl, type Manifest, ulimitNames } from "#api/index.ts";
 import type { Container, Probe, ResourceRequirements, Secret, SecurityContext, Signal } from "#api/types/core.v1.ts";

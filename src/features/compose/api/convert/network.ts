@@ -165,7 +165,7 @@ const virtualIpSuffix = "--vip";
 
 /**
  * Returns the Services behind a service's name. The headless Service works on any cluster, where the name resolves to
- * the pods. kubun's DNS answers with the other Service's cluster IP instead, which outlives the pods (decision 0180).
+ * the pods. kubun's DNS answers with the other Service's cluster IP instead, which outlives the pods.
  */
 function nameServicesOf(context: ServiceContext): readonly Manifest<Service>[] {
   const { project, service, name, notes, at } = context;

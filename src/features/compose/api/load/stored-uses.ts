@@ -1,6 +1,6 @@
 /**
- * Where a Compose file may use stored variables (decision 0216). Anyone who may edit the namespace controls them, so they
- * supply only values inside containers, and routes' host names. Pure.
+ * Where a Compose file may use stored variables. Anyone who may edit the namespace controls them, so they supply only
+ * values inside containers, and routes' host names. Pure.
  */
 import { getKey, type JsonObject } from "#lib/base/index.ts";
 import { ComposeError } from "../diagnostics.ts";

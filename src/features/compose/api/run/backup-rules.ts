@@ -1,4 +1,4 @@
-/** Includes the bind mounts inside a project's directory in backups (decision 0147). */
+/** Includes the bind mounts inside a project's directory in backups. */
 import { ignoreAlreadyExists } from "#api/client/index.ts";
 import { isReason, parseHostPathId } from "#api/index.ts";
 import { backupRules, newBackupRule } from "#features/backup/api/index.ts";

@@ -1,4 +1,7 @@
-/** Labels a project's namespace with what its files need and only an administrator may allow (decision 0240). */
+/**
+ * Labels a project's namespace with what its files need and only an administrator may allow
+ * (docs/internals/security.md#namespace-grants).
+ */
 import { resourceReferences } from "#api/client/index.ts";
 import { isReason } from "#api/index.ts";
 import {

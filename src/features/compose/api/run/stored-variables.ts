@@ -1,4 +1,4 @@
-/** Keeps a project's variables in a Secret, so that its users need no `.env` (decision 0216). */
+/** Keeps a project's variables in a Secret, so that its users need no `.env`. */
 import { ensureNamespace, ignoreAlreadyExists, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { decodeSecretText, encodeSecretText } from "#api/application/index.ts";

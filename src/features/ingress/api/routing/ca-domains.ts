@@ -1,4 +1,4 @@
-/** The domains that the Ingress CA's name constraints permit (decision 0239). Pure. */
+/** The domains that the Ingress CA's name constraints permit (docs/internals/ingress.md#the-ingress-ca). Pure. */
 import { type IngressClassLister, proxySettingsOf } from "./settings.ts";
 
 /** Suffixes that no public site has (RFC 6761, RFC 6762 appendix G, RFC 8375). */

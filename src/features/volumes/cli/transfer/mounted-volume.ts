@@ -1,4 +1,7 @@
-/** Reaches a volume's files through a pod that mounts it, but needs no image (decision 0217). */
+/**
+ * Reaches a volume's files through a pod that mounts it, but needs no image
+ * (docs/internals/volumes.md#the-order-of-an-import).
+ */
 import { resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
 import {
   containerOptionsPrefix,

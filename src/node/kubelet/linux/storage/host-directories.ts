@@ -1,7 +1,8 @@
 /**
- * Inspects and restores host paths (decision 0147). The restored files are unpacked next to the host path and then
- * renamed into place. If the host path is a mount point, the files are unpacked in a subdirectory of the mount point
- * and then moved up. Containers may be able to rename any of these directories, so all changes go through descriptors.
+ * Inspects and restores host paths (docs/internals/backups.md#what-is-saved). The restored files are unpacked next to
+ * the host path and then renamed into place. If the host path is a mount point, the files are unpacked in a
+ * subdirectory of the mount point and then moved up. Containers may be able to rename any of these directories, so all
+ * changes go through descriptors.
  */
 import * as fs from "node:fs";
 import { basename, dirname, join } from "node:path/posix";

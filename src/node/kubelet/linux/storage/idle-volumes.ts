@@ -1,6 +1,7 @@
 /**
  * Lets a backup read an unchanging volume in place, which saves the time and disk space of a copy. Equal fingerprints
- * before and after prove that the backup is point-in-time consistent (decision 0100).
+ * before and after prove that the backup is point-in-time consistent
+ * (docs/internals/backups.md#reading-idle-volumes-in-place).
  */
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync } from "node:fs";

@@ -1,4 +1,7 @@
-/** Resolves host paths whose symlinks may be hostile, and pins the result (decision 0206). */
+/**
+ * Resolves host paths whose symlinks may be hostile, and pins the result
+ * (docs/internals/volumes.md#symlinks-in-host-paths).
+ */
 import { closeSync, lstatSync, mkdirSync, readlinkSync, type Stats } from "node:fs";
 import { basename, dirname, join } from "node:path/posix";
 import { syncDirectorySync } from "#lib/base/io.ts";

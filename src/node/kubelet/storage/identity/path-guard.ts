@@ -1,7 +1,7 @@
 /**
  * Keeps pods, backups and volume copies away from a path that hangs or no longer leads to its data, and reports why.
  *
- * @see docs/decisions/0198-a-path-is-not-an-identity.md
+ * @see docs/internals/volumes.md#a-path-is-not-an-identity
  */
 import { dirname } from "node:path/posix";
 import { isNodeAgentPath, isSystemPath, pathsOverlap } from "#api/index.ts";

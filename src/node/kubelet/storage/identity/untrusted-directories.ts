@@ -1,7 +1,7 @@
 /**
  * Remembers the host directories whose content comes from containers or backups, and confines their symlinks to them.
  *
- * @see docs/decisions/0206-symlinks-in-host-paths.md
+ * @see docs/internals/volumes.md#symlinks-in-host-paths
  */
 import { dirname } from "node:path/posix";
 import * as v from "valibot";

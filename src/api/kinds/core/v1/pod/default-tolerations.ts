@@ -1,6 +1,6 @@
 /**
  * Distinguishes tolerations that admission added from those the user wrote. Only the former are extended for a pod that
- * is pinned to one node (decision 0093).
+ * is pinned to one node (docs/internals/nodes.md#pinned-pods).
  */
 import type { Draft } from "#api/meta/object.ts";
 import type { Pod, Toleration } from "#api/types/core.v1.ts";

@@ -1,6 +1,7 @@
 /**
- * Commands for `pods/exec` that kubun implements itself (decision 0185). They are commands rather than parameters, so
- * that admission and the audit log see them, and other clusters reject them instead of ignoring them.
+ * Commands for `pods/exec` that kubun implements itself (docs/internals/security.md#running-a-command-as-another-user).
+ * They are commands rather than parameters, so that admission and the audit log see them, and other clusters reject
+ * them instead of ignoring them.
  */
 
 /** `kubun.dev/run-as USER[:GROUP] COMMAND…` runs a command as another user. */
@@ -11,7 +12,7 @@ export const signalCommand = "kubun.dev/signal";
 
 /**
  * `kubun.dev/volume ACTION` works on the first volume of a pod whose container has the option `mountOnly`
- * (decision 0217). Archives are in the tar format.
+ * (docs/internals/volumes.md#the-order-of-an-import). Archives are in the tar format.
  *
  * - `is-empty` prints `true` or `false`.
  * - `export` prints an archive.

@@ -1,6 +1,6 @@
 /**
  * Service annotations that provide the behavior of Docker networks and published ports (docs/guides/services.md,
- * decisions 0113 and 0180).
+ * docs/internals/applications.md#virtual-ips).
  */
 import type { Draft } from "#api/meta/object.ts";
 import type { Pod, Service } from "#api/types/core.v1.ts";

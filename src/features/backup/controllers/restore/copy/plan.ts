@@ -1,4 +1,7 @@
-/** Plans the restore of a namespace under another name, so that the copy cannot harm its original (decision 0237). Pure. */
+/**
+ * Plans the restore of a namespace under another name, so that the copy cannot harm its original
+ * (docs/internals/backups.md#copies-of-a-namespace). Pure.
+ */
 import { releaseOfLabel } from "#api/application/index.ts";
 import { controllerOf, type Draft, type KubeObject, podSpecOf } from "#api/index.ts";
 import { isGrantLabel } from "#api/kubun/index.ts";

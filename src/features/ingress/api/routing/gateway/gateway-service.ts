@@ -1,7 +1,7 @@
 /**
  * A Gateway gets a dedicated address, or a port on the nodes, through a LoadBalancer Service. The proxies listen on
  * that Service's node ports, which are unique to the Gateway. Going through a Service subjects Gateways to quotas and
- * to the port allocator (decision 0139). Pure.
+ * to the port allocator. Pure.
  */
 import { type Manifest, fnv1a32, isControlledBy, newControllerRef, onLoopbackAnnotation } from "#api/index.ts";
 import { thirdPartyKeys } from "#api/kubun/index.ts";

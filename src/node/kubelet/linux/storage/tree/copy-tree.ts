@@ -1,5 +1,5 @@
 /**
- * Makes point-in-time copies of volumes on a file system without snapshots (decision 0097).
+ * Makes point-in-time copies of volumes on a file system without snapshots (docs/internals/volumes.md#snapshots).
  *
  * ```
  * copy ──► copy changes ──► freeze the pods ──► copy changes ──► compare stamps ──► thaw
