@@ -21,7 +21,7 @@ export async function generateReference(): Promise<ReadonlyMap<string, string>> 
     ["docs/reference/configuration.md", describeNodeFlags()],
     ["docs/reference/kinds.md", describeKinds()],
     ["docs/reference/problems.md", describeProblems()],
-    ["docs/reference/ingress-nginx.md", describeNginxAnnotations()],
+    ["docs/reference/compatibility.md", describeNginxAnnotations()],
   ]);
 }
 
@@ -29,42 +29,55 @@ const paragraphs = (parts: readonly string[]): string => parts.filter((part) => 
 const code = (text: string): string => `\`${text}\``;
 const capitalize = (text: string): string => text.replace(/^(?!kubun)./, (first) => first.toUpperCase());
 
-/** Escapes help text, which may contain `<placeholders>` and `*`. */
-const escape = (text: string): string => text.replace(/[<*_]/g, "\\$&").replace(/\s*\n\s*/g, " ");
+/** Escapes help text, which may contain `<placeholders>` and `*`, and links the pages that it names. */
+const escape = (text: string): string =>
+  text
+    .replace(/[<*_]/g, "\\$&")
+    .replace(/\s*\n\s*/g, " ")
+    .replace(/\bdocs\/([\w-]+\/[\w-]+\.md(?:#[\w-]+)?)/g, "[$&](../$1)");
 
 const nodeFlagRows = Object.values(flagGroups).flatMap((group) => Object.values<NodeFlag>(group));
 
 function describeCommands(program: Command): string {
   const help = program.createHelp();
-  const leavesOf = (command: Command, path: string): readonly (readonly [string, Command])[] => {
-    const children = help.visibleCommands(command).filter((child) => child.name() !== "help");
-    if (children.length === 0) return [[path, command]];
-    return children.flatMap((child) => leavesOf(child, `${path} ${child.name()}`));
+  const childrenOf = (command: Command): readonly Command[] =>
+    help.visibleCommands(command).filter((child) => child.name() !== "help");
+  const entriesOf = (command: Command, path: string): readonly (readonly [string, Command])[] => {
+    const children = childrenOf(command);
+    const below = children.flatMap((child) => entriesOf(child, `${path} ${child.name()}`));
+    // `apply` and `compose` have subcommands, but also flags of their own.
+    const isListed = children.length === 0 || (command !== program && command.options.some(isOwnFlag));
+    return isListed ? [[path, command], ...below] : below;
   };
   const isNodeFlag = ({ flags }: Option) => nodeFlagRows.some(({ flag }) => flag === flags);
-  const commands = leavesOf(program, program.name()).map(([path, command]) => {
+  const commands = entriesOf(program, program.name()).map(([path, command]) => {
     const options = help.visibleOptions(command).filter(({ long }) => long !== "--help");
     const startsNode = options.filter(isNodeFlag).length > 5;
     const own = options.filter((option) => !connectionFlags.has(option.long) && !(startsNode && isNodeFlag(option)));
-    const usage = [path, ...command.registeredArguments.map((argument) => placeholderOf(argument))].join(" ");
+    const usage = command.usage().replace("[options]", "[flags]");
     return paragraphs([
       `### ${path}`,
-      usage === path ? "" : code(usage),
+      usage === "[flags]" ? "" : code(`${path} ${usage}`),
       capitalize(escape(command.description())).replace(/\.?$/, "."),
       own.map((option) => `- ${code(option.flags)}: ${escape(help.optionDescription(option))}`).join("\n"),
       startsNode ? "It also accepts the [node flags](configuration.md)." : "",
     ]);
   });
-  return paragraphs(commands);
+  const groups = Map.groupBy(childrenOf(program), (command) => command.helpGroup());
+  const index = [...groups].map(([heading, members]) => {
+    const links = members.map((command) => {
+      const [firstPath] = entriesOf(command, `${program.name()} ${command.name()}`)[0]!;
+      return `[${command.name()}](#${firstPath.replaceAll(" ", "-")})`;
+    });
+    return `- **${heading}** ${links.join(", ")}`;
+  });
+  return paragraphs([index.join("\n"), ...commands]);
 }
 
 /** Most commands have these flags, which the page explains once. */
 const connectionFlags = new Set<string | undefined>(["--kubeconfig", "--context", "--data-dir", "--namespace"]);
 
-function placeholderOf(argument: Command["registeredArguments"][number]): string {
-  const name = argument.name() + (argument.variadic ? "..." : "");
-  return argument.required ? `<${name}>` : `[${name}]`;
-}
+const isOwnFlag = ({ long }: Option): boolean => !connectionFlags.has(long);
 
 function describeNodeFlags(): string {
   const describe = ({ flag, description, default: value }: NodeFlag) =>
