@@ -759,15 +759,16 @@ describe("repository conventions", () => {
     expect(missing).toEqual([]);
   });
 
-  test("the decision index lists every record with its title", async () => {
-    const index = await Bun.file("docs/decisions/README.md").text();
-    const missing: string[] = [];
-    for (const name of new Glob("[0-9]*.md").scanSync("docs/decisions")) {
-      const [heading = ""] = (await Bun.file(`docs/decisions/${name}`).text()).split("\n");
-      const entry = `- [${heading.slice("# ".length)}](${name})`;
-      if (!index.includes(entry)) missing.push(entry);
+  test("pages that the code names exist, with their headings", async () => {
+    const broken: string[] = [];
+    for (const path of new Glob("{src,cmd,scripts,bench,test}/**/*.{ts,tsx,sh,go,c}").scanSync()) {
+      const pattern = /(?<![\w/-])(docs\/[\w-]+\/[\w-]+\.md)(?:#([\w-]+))?/g;
+      for (const [text, file, heading] of (await Bun.file(path).text()).matchAll(pattern)) {
+        if (!(await exists(file!)) || (heading && !(await anchorsOf(file!)).includes(heading)))
+          broken.push(`${path}: ${text}`);
+      }
     }
-    expect(missing).toEqual([]);
+    expect(broken).toEqual([]);
   });
 
   test("every directory of src has a README", async () => {

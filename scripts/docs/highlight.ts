@@ -1,5 +1,5 @@
 /** Syntax highlighting for code blocks. highlight.js runs only here, at build time, and is not sent to browsers. */
-import { readTranscript } from "./shell.ts";
+import type { DocShellCommand } from "./shell.ts";
 
 interface Highlighter {
   registerLanguage(name: string, grammar: () => object): void;
@@ -24,15 +24,14 @@ highlighter.registerLanguage("sh", () => ({
 
 /** Returns HTML. Unknown languages stay plain. */
 export function highlight(code: string, language: string): string {
-  if (language === "console") return highlightTranscript(code);
   if (!highlighter.getLanguage(language)) return Bun.escapeHTML(code);
   return highlighter.highlight(code, { language }).value;
 }
 
 /** Highlights a console session. The copy button copies only the `command` spans. */
-function highlightTranscript(code: string): string {
+export function highlightTranscript(transcript: readonly DocShellCommand[]): string {
   const span = (name: string, html: string) => `<span class="${name}">${html}</span>`;
-  const steps = readTranscript(code).map(({ prompt, command, output }) => {
+  const steps = transcript.map(({ prompt, command, output }) => {
     const typed = span("prompt", Bun.escapeHTML(prompt)) + span("command", highlight(command, "sh"));
     return output === "" ? typed : `${typed}\n${span("output", Bun.escapeHTML(output))}`;
   });

@@ -1,5 +1,5 @@
 /** The layout around each page's text: header, navigation, table of contents and search. */
-import { pagePathOf, decisionsFile, type NavigationEntry, homeFile, type NavigationSection } from "./navigation.ts";
+import { pagePathOf, type NavigationEntry, homeFile, type NavigationSection } from "./navigation.ts";
 import type { RenderedPage } from "./page.ts";
 
 export interface SiteLocation {
@@ -22,8 +22,7 @@ export function renderPageLayout(
   page: RenderedPage,
   { root, headerLink, navigation, version, assets }: PageLayoutOptions,
 ): string {
-  const listed = file.startsWith("docs/decisions/") ? decisionsFile : file;
-  const section = navigation.find(({ entries }) => entries.some((entry) => entry.file === listed));
+  const section = navigation.find(({ entries }) => entries.some((entry) => entry.file === file));
   const isHome = file === homeFile;
   return `<!doctype html>
 <html lang="en" data-search="${assets.search}">
@@ -45,13 +44,13 @@ export function renderPageLayout(
 <button id="switch-theme" aria-label="Switch between light and dark">${icon("M20 14.5A8.5 8.5 0 1 1 9.5 4a7 7 0 0 0 10.5 10.5Z")}</button>
 </header>
 <div class="columns">
-<nav id="page-menu" popover aria-label="Pages">${navigation.map((each) => menuSection(root, each, listed, each === (section ?? navigation[0]))).join("")}</nav>
+<nav id="page-menu" popover aria-label="Pages">${navigation.map((each) => menuSection(root, each, file, each === (section ?? navigation[0]))).join("")}${scrim("page-menu")}</nav>
+${isHome ? "" : outline(page)}
 <main id="page-text"${file.endsWith(".ko.md") ? ' lang="ko"' : ""}>
 ${section ? `<p class="section">${escape(section.title)}</p>` : ""}
 ${page.html}
 ${neighbours(root, file, navigation)}
 </main>
-${isHome ? "" : outline(page)}
 </div>
 <dialog id="search-dialog" aria-label="Search">
 <input type="search" aria-label="Search the documentation" placeholder="Search the documentation" autocomplete="off">
@@ -66,6 +65,10 @@ ${isHome ? "" : outline(page)}
 const icon = (path: string): string =>
   `<svg viewBox="0 0 24 24" width="20" height="20" aria-hidden="true"><path d="${path}"/></svg>`;
 
+/** Covers the page beside an open popover, because a tap on a popover's backdrop would also reach the link under it. */
+const scrim = (popover: string): string =>
+  `<button class="scrim" popovertarget="${popover}" popovertargetaction="hide" aria-label="Close"></button>`;
+
 function menuSection(root: string, { title, entries }: NavigationSection, current: string, isOpen: boolean): string {
   const item = ({ file, title: name }: NavigationEntry) =>
     `<li><a href="${root}${pagePathOf(file)}"${file === current ? ' aria-current="page"' : ""}>${escape(name)}</a></li>`;
@@ -77,7 +80,8 @@ function outline({ parts }: RenderedPage): string {
     .filter(({ level }) => level === 2 || level === 3)
     .map(({ level, anchor, heading }) => `<li class="level-${level}"><a href="#${anchor}">${escape(heading)}</a></li>`);
   if (items.length < 2) return "";
-  return `<nav class="outline" aria-label="On this page"><p>On this page</p><ul>${items.join("")}</ul></nav>`;
+  return `<nav class="outline" aria-label="On this page"><button id="open-outline" popovertarget="page-outline">On this page</button>
+<div id="page-outline" popover><p>On this page</p><ul>${items.join("")}</ul>${scrim("page-outline")}</div></nav>`;
 }
 
 function neighbours(root: string, file: string, navigation: readonly NavigationSection[]): string {

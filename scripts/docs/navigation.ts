@@ -14,8 +14,6 @@ export interface NavigationSection {
 }
 
 export const homeFile = "docs/README.md";
-/** Index of the decision records, which are on the site but not in the navigation. */
-export const decisionsFile = "docs/decisions/README.md";
 
 export function readNavigation(): readonly NavigationSection[] {
   const [, ...sections] = readFileSync(homeFile, "utf8").split(/^## /m);
@@ -28,10 +26,10 @@ function entriesOf(text: string): readonly NavigationEntry[] {
 }
 
 /** All Markdown files that become pages. */
-export function pageFiles(navigation: readonly NavigationSection[]): readonly string[] {
-  const decisions = [...new Bun.Glob("docs/decisions/[0-9]*.md").scanSync()].sort();
-  return [homeFile, ...navigation.flatMap(({ entries }) => entries.map(({ file }) => file)), ...decisions];
-}
+export const pageFiles = (navigation: readonly NavigationSection[]): readonly string[] => [
+  homeFile,
+  ...navigation.flatMap(({ entries }) => entries.map(({ file }) => file)),
+];
 
 /** `docs/guides/ingress.md` → `guides/ingress/`, `docs/README.md` → the empty path, `bench/RESULTS.md` → `bench/results/`. */
 export const pagePathOf = (file: string): string =>

@@ -1,6 +1,7 @@
 /** Renders one Markdown file as HTML with Bun, adds GitHub-style anchors, and rewrites links for the site. */
 import { type CodeBlock, replaceCodeBlocks } from "./blocks.ts";
-import { highlight } from "./highlight.ts";
+import { highlight, highlightTranscript } from "./highlight.ts";
+import { splitByMachine, readTranscript } from "./shell.ts";
 
 export interface RenderedPage {
   /** Plain text. */
@@ -41,9 +42,18 @@ function renderBlock({ language, marks, text }: CodeBlock): string {
   if (language === "setup") return "";
   const file = marks.get("file");
   const caption = file ? `<div class="file">${Bun.escapeHTML(file)}</div>` : "";
-  const code = highlight(text.trimEnd(), language);
-  return `<div class="block" data-language="${Bun.escapeHTML(language)}">${caption}<pre tabindex="0"><code>${code}</code></pre></div>`;
+  const listings =
+    language === "console"
+      ? splitByMachine(readTranscript(text)).map(({ machine, steps }) =>
+          renderListing(highlightTranscript(steps), machine),
+        )
+      : [renderListing(highlight(text.trimEnd(), language), "")];
+  return `<div class="block" data-language="${Bun.escapeHTML(language)}">${caption}${listings.join("")}</div>`;
 }
+
+/** The part of a block that one copy button copies. */
+const renderListing = (html: string, machine: string): string =>
+  `<div class="listing" data-machine="${machine}"><pre tabindex="0"><code>${html}</code></pre></div>`;
 
 /** Adds GitHub-style anchors to headings, so that links work both on GitHub and on the site. */
 function anchorHeadings(html: string): string {

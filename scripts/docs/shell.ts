@@ -37,6 +37,21 @@ export function readTranscript(text: string): readonly DocShellCommand[] {
   return steps;
 }
 
+export interface MachineSteps {
+  /** The name in the prompt, or "" for a plain `$`. */
+  readonly machine: string;
+  readonly steps: readonly DocShellCommand[];
+}
+
+/** Splits a transcript wherever its prompt changes. */
+export function splitByMachine(transcript: readonly DocShellCommand[]): readonly MachineSteps[] {
+  const starts = [...transcript.keys()].filter((index) => transcript[index]!.prompt !== transcript[index - 1]?.prompt);
+  return starts.map((start, index) => ({
+    machine: transcript[start]!.prompt.replace("$ ", ""),
+    steps: transcript.slice(start, starts[index + 1]),
+  }));
+}
+
 /** Removes the lines of one command from `lines`. */
 function takeCommand(lines: string[]): string {
   let command = lines.shift()!;

@@ -1,4 +1,4 @@
-/** Builds the documentation site from docs/. Decision 0074 explains the choices. */
+/** Builds the documentation site from docs/. */
 import { existsSync, readFileSync } from "node:fs";
 import { posix } from "node:path";
 import { logoSvg } from "#dashboard/model/logo.ts";

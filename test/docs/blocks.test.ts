@@ -27,6 +27,12 @@ describe("code blocks", () => {
     expect(locations(blocks.filter((block) => /^\S*$/.test(block.marks.get("not-run") ?? "is run")))).toEqual([]);
   });
 
+  test("commands for several machines have prompts, so that Copy separates them", () => {
+    const mixesMachines = ({ text, language }: (typeof blocks)[number]) =>
+      language === "sh" && new Set(text.match(/# on (the|a|each|every|m\d)\b[^,;:\n]*/g)).size > 1;
+    expect(locations(blocks.filter(mixesMachines))).toEqual([]);
+  });
+
   test("YAML and JSON can be parsed", () => {
     const parsers: Record<string, (text: string) => unknown> = { yaml: Bun.YAML.parse, json: JSON.parse };
     for (const { location, language, text } of blocks) expect(() => parsers[language]?.(text), location).not.toThrow();

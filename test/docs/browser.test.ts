@@ -91,4 +91,74 @@ describe.skipIf(cannotRun(noTool("chromium")))("the documentation in a browser",
       );
       expect(copied).toBe("sudo agent get nodes");
     }));
+
+  const touch = { viewport: phone, hasTouch: true, isMobile: true };
+
+  test("each machine has its own copy button, which a phone shows before any tap", () =>
+    visit({ ...touch, permissions: ["clipboard-read", "clipboard-write"] }, async (page) => {
+      await page.goto("/docs/getting-started/install/");
+      const buttons = page.locator(".block", { hasText: "m3$" }).getByRole("button");
+      expect(await buttons.allTextContents()).toEqual(["Copy for m1", "Copy for m2", "Copy for m3", "Copy for m1"]);
+      expect(await page.evaluate<string>('getComputedStyle(document.querySelector(".copy")).opacity')).toBe("1");
+      await buttons.nth(1).tap();
+      const copied = await eventually(
+        "the copy",
+        async () => (await page.evaluate<string>("navigator.clipboard.readText()")) || false,
+      );
+      expect(copied).toBe("sudo ./agent install --join m1 --token-file token");
+    }));
+
+  test("a tap beside the menu closes it, and opens no link underneath", () =>
+    visit(touch, async (page) => {
+      await page.goto("/docs/");
+      const card = page.locator("main li").first();
+      await card.scrollIntoViewIfNeeded();
+      const { x, y, width, height } = (await card.boundingBox())!;
+      await page.evaluate('document.querySelector("main").onclick = () => !(document.title = "tapped")');
+      await page.getByRole("button", { name: "Pages" }).tap();
+      await page.touchscreen.tap(x + width - 5, y + height / 2);
+      await page.getByRole("navigation", { name: "Pages" }).waitFor({ state: "hidden" });
+      expect(await page.title()).not.toBe("tapped");
+    }));
+
+  test("a phone has a table of contents, even at the end of a long page", () =>
+    visit(touch, async (page) => {
+      await page.goto("/docs/reference/cli/#agent-completion");
+      const button = page.getByRole("button", { name: "On this page" });
+      expect((await button.boundingBox())!.y).toBeGreaterThanOrEqual(0);
+      await button.tap();
+      const outline = page.locator("#page-outline");
+      await outline.getByRole("link", { name: "agent backup restore", exact: true }).tap();
+      await page.waitForURL("**/#agent-backup-restore");
+      await outline.waitFor({ state: "hidden" });
+    }));
+
+  test.each([desktop, phone])("the menu shows the current page without scrolling in %o", ({ width }) =>
+    visit({ viewport: { width, height: 400 } }, async (page) => {
+      await page.goto("/docs/reference/conformance/");
+      if (width === phone.width) await page.getByRole("button", { name: "Pages" }).click();
+      await eventually("the current page is in view", async () => {
+        const { y, height } = (await page.locator("[aria-current]").boundingBox())!;
+        return y >= 0 && y + height <= 400;
+      });
+      expect(await page.evaluate<number>("scrollY")).toBe(0);
+    }),
+  );
+
+  test("a table that is wider than the screen says so until its last column is in view", () =>
+    visit(touch, async (page) => {
+      await page.goto("/docs/bench/results/");
+      const table = page.locator(".table").first();
+      await table.and(page.locator(".has-more")).waitFor();
+      await page.evaluate('document.querySelector(".table").scrollLeft = 10000');
+      await table.and(page.locator(":not(.has-more)")).waitFor();
+    }));
+
+  test("the search says when no section has all the words", () =>
+    visit({}, async (page) => {
+      await page.goto("/docs/");
+      await page.keyboard.press("/");
+      await page.keyboard.type("backup xylophone");
+      await page.getByRole("status").filter({ hasText: "No section has all of these words" }).waitFor();
+    }));
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { problemDefinitions } from "#cmd/agent/problems.ts";
-import { decisionsFile, homeFile, readNavigation } from "#scripts/docs/navigation.ts";
+import { readNavigation } from "#scripts/docs/navigation.ts";
 import { renderPage } from "#scripts/docs/page.ts";
 import { buildDocs } from "#scripts/docs/site.ts";
 
@@ -20,10 +20,7 @@ function exists(address: string, from: string): boolean {
 
 test("every page is in the navigation, once", () => {
   const listed = readNavigation().flatMap(({ entries }) => entries.map(({ file }) => file));
-  const expected = [
-    ...new Bun.Glob("docs/{getting-started,guides,reference,internals}/*.md").scanSync(),
-    decisionsFile,
-  ].filter((file) => file !== homeFile);
+  const expected = [...new Bun.Glob("docs/*/*.md").scanSync()];
   expect(listed.filter((file) => file.startsWith("docs/")).sort()).toEqual(expected.sort());
 });
 
@@ -86,4 +83,21 @@ test("a site under another path links to nothing outside that path", async () =>
     .filter((content) => typeof content === "string")
     .flatMap((text) => text.match(/(?<=(href=|src=|data-search=|"address":|fetch\()")\/\w*/g) ?? []);
   expect(new Set(prefixes)).toEqual(new Set(["/kubun"]));
+});
+
+test("no page shows a stray backslash, or names another page without linking to it", () => {
+  const prose = (path: string) => textOf(path).replace(/<(code|a)\b[^]*?<\/\1>/g, "");
+  const faults = pages.flatMap((path) =>
+    (prose(path).match(/\\(?=<)|docs\/(guides|getting-started|reference)\/[\w-]+\.md/g) ?? []).map(
+      (text) => `${path}: ${text}`,
+    ),
+  );
+  expect(faults).toEqual([]);
+});
+
+test("the CLI reference has an index of commands, and shows the usage that --help shows", () => {
+  const page = textOf("reference/cli/index.html");
+  expect(page.slice(page.indexOf("<main"), page.indexOf('id="agent-'))).toContain('href="#agent-port-forward"');
+  expect(page).toContain("agent port-forward [flags] POD|TYPE/NAME");
+  expect(anchors.get("reference/cli/index.html")).toContain("agent-apply");
 });

@@ -1,4 +1,4 @@
-// Theme, search and copy buttons. Pages can be read without this file.
+// Theme, search, navigation and copy buttons. Pages can be read without this file.
 const root = document.documentElement;
 const themeKey = "kubun-docs-theme";
 
@@ -9,7 +9,9 @@ addEventListener("DOMContentLoaded", () => {
   document.getElementById("switch-theme").addEventListener("click", switchTheme);
   setUpSearch(document.getElementById("search-dialog"));
   followHeadings();
-  if (navigator.clipboard) for (const block of document.querySelectorAll(".block")) addCopyButton(block);
+  setUpPopovers();
+  for (const table of document.querySelectorAll(".table")) markHiddenColumns(table);
+  if (navigator.clipboard) for (const listing of document.querySelectorAll(".listing")) addCopyButton(listing);
 });
 
 function switchTheme() {
@@ -26,16 +28,38 @@ function element(tag, properties, ...children) {
   return created;
 }
 
-function addCopyButton(block) {
-  if (block.dataset.language === "text") return;
-  const button = element("button", { className: "copy", ariaLive: "polite" }, "Copy");
+function addCopyButton(listing) {
+  const { language } = listing.parentElement.dataset;
+  if (language === "text") return;
+  const label = listing.dataset.machine ? `Copy for ${listing.dataset.machine}` : "Copy";
+  const button = element("button", { className: "copy", ariaLive: "polite" }, label);
   button.addEventListener("click", async () => {
-    const parts = block.querySelectorAll(block.dataset.language === "console" ? ".command" : "code");
+    const parts = listing.querySelectorAll(language === "console" ? ".command" : "code");
     await navigator.clipboard.writeText([...parts].map((part) => part.textContent).join("\n"));
     button.textContent = "Copied";
-    setTimeout(() => (button.textContent = "Copy"), 1500);
+    setTimeout(() => (button.textContent = label), 1500);
   });
-  block.append(button);
+  listing.prepend(button);
+}
+
+/** Scrolls the menu and the "On this page" list to their current entries, and closes them when a link is followed. */
+function setUpPopovers() {
+  for (const popover of document.querySelectorAll("[popover]")) {
+    const showCurrent = () => {
+      const current = popover.querySelector("[aria-current], .reading");
+      // scrollIntoView would scroll the page too.
+      if (current) popover.scrollTop = current.offsetTop - popover.clientHeight / 2;
+    };
+    popover.addEventListener("toggle", showCurrent);
+    popover.addEventListener("click", ({ target }) => target.closest("a") && popover.togglePopover(false));
+    showCurrent();
+  }
+}
+
+function markHiddenColumns(table) {
+  const mark = () => table.classList.toggle("has-more", table.scrollWidth - table.clientWidth - table.scrollLeft > 2);
+  table.addEventListener("scroll", mark, { passive: true });
+  new ResizeObserver(mark).observe(table);
 }
 
 /** Highlights the current heading in the "On this page" list. */
@@ -57,10 +81,7 @@ function setUpSearch(dialog) {
     const { search } = await import(root.dataset.search);
     const results = search(input.value);
     list.replaceChildren(...results.map(resultItem));
-    status.textContent =
-      input.value.trim() === ""
-        ? ""
-        : (["Nothing was found.", "1 result"][results.length] ?? `${results.length} results`);
+    status.textContent = input.value.trim() === "" ? "" : describeResults(results);
   };
   const update = () => show().catch(() => (status.textContent = "The search could not be loaded. Reload the page."));
   const open = () => {
@@ -88,14 +109,14 @@ function setUpSearch(dialog) {
   });
 }
 
-function resultItem({ address, page, heading, text, terms }) {
-  const words = new RegExp(
-    `(${terms
-      .toSorted((a, b) => b.length - a.length)
-      .map((term) => term.replace(/[^\p{L}\p{N}]/gu, "\\$&"))
-      .join("|")})`,
-    "i",
-  );
+function describeResults(results) {
+  if (results.length === 0) return "Nothing was found.";
+  if (!results.some(({ hasAllWords }) => hasAllWords)) return "No section has all of these words. These come closest:";
+  return results.length === 1 ? "1 result" : `${results.length} results`;
+}
+
+function resultItem({ address, page, heading, text, words: matched }) {
+  const words = new RegExp(`\\b(${matched.map((word) => word.replace(/[^\p{L}\p{N}]/gu, "\\$&")).join("|")})\\b`, "i");
   const marked = (plain) => plain.split(words).map((piece, index) => (index % 2 ? element("mark", {}, piece) : piece));
   const start = text.lastIndexOf(" ", text.search(words) - 50) + 1;
   const excerpt = (start > 0 ? "… " : "") + text.slice(start, start + 220);
