@@ -6,10 +6,4 @@ export const koreanTitles: Readonly<Record<string, string>> = {
   "API writes per second, 32 clients": "초당 API 쓰기(클라이언트 32개)",
   "Scheduling throughput on 5,000 nodes": "스케줄링 처리량(노드 5,000개)",
   "Reconcile latency, scaling to a ready pod": "조정(reconcile) 지연 시간, 스케일링부터 파드 준비까지",
-  "Memory with 50 pods and operators": "메모리(파드 50개와 오퍼레이터)",
-  "CPU with 50 pods and operators, share of one core": "코어 1개 기준 CPU 사용률(파드 50개와 오퍼레이터)",
-  "Disk writes per day with 50 pods and operators": "하루 디스크 쓰기량(파드 50개와 오퍼레이터)",
-  "Memory with 1 container": "메모리(컨테이너 1개)",
-  "Memory with 50 containers": "메모리(컨테이너 50개)",
-  "Scaling to 50 containers": "컨테이너 50개로 스케일링",
 };

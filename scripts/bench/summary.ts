@@ -123,6 +123,4 @@ export const readmeRows: readonly SummaryRow[] = [
   versusUpstream("API writes per second, 32 clients", "ConfigMap create rate", ""),
   scheduling,
   { ...reconciling, title: "Reconcile latency, scaling to a ready pod" },
-  ...inUseRows,
-  ...swarmRows,
 ];
