@@ -38,7 +38,6 @@ if (refusal !== undefined) {
 }
 
 const finishedTurns = join(".cache", "bench", `upstream-${conditions.commit}`);
-const isResumable = isRecording && !conditions.commit.endsWith("-dirty");
 const turns: Record<SystemName, ColdAndWarmResults[]> = { kubun: [], upstream: [], baseline: [] };
 for (const group of benchmarkGroups.filter((name) => stringFlag("--groups", name).split(",").includes(name))) {
   for (let round = 1; round <= rounds; round++) {
@@ -69,7 +68,7 @@ if (isRecording) {
 
 async function measure(turn: IsolatedRun, round: number): Promise<ColdAndWarmResults> {
   const run = () => runIsolated<ColdAndWarmResults>(join(import.meta.dir, "upstream/turn-main.ts"), turn);
-  if (!isResumable) return run();
+  if (!isRecording) return run();
   const path = join(finishedTurns, `${turn.group}-${round}-${turn.system}.json`);
   if (!existsSync(path)) await Bun.write(path, JSON.stringify(await run()));
   return JSON.parse(readFileSync(path, "utf8")) as ColdAndWarmResults;

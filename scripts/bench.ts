@@ -9,7 +9,7 @@ import { parseBenchmarkOutput } from "./bench/result-tables.ts";
 import { readBenchmarkRecords, saveBenchmarkRecord } from "./bench/io.ts";
 import { type Benchmark, benchmarks, benchmarkCommandOf } from "./bench/list.ts";
 import { formatBenchmarkRecord } from "./bench/results.ts";
-import { reasonNotToRecord } from "./recording/conditions.ts";
+import { isDirty, reasonNotToRecord } from "./recording/conditions.ts";
 import { readRunConditions } from "./recording/io.ts";
 
 const words = process.argv.slice(2).filter((word) => word !== "--record" && word !== "--headline");
@@ -49,7 +49,7 @@ function benchmarkNamed(word: string): Benchmark {
 async function unrecorded(): Promise<readonly Benchmark[]> {
   const { commit } = await readRunConditions();
   const recordings = readBenchmarkRecords();
-  return candidates.filter(({ name }) => commit.endsWith("-dirty") || recordings[name]?.conditions.commit !== commit);
+  return candidates.filter(({ name }) => isDirty(commit) || recordings[name]?.conditions.commit !== commit);
 }
 
 async function succeeds(command: readonly string[]): Promise<boolean> {

@@ -22,6 +22,7 @@ import { summarizeSpecs } from "./conformance/report.ts";
 import type { SpecSelectionOptions } from "./conformance/selections.ts";
 import * as suites from "./conformance/suites/list.ts";
 import { suiteLogPath, type SuiteResult } from "./conformance/suites/suite.ts";
+import { dirtyRefusal, isDirty } from "./recording/conditions.ts";
 import { readRunConditions, writeSection } from "./recording/io.ts";
 
 interface Options extends SpecSelectionOptions {
@@ -197,6 +198,7 @@ async function runInNamespaces(): Promise<number> {
 /** Captures the commit and start time, and returns a function that records the outcome. */
 async function beginRecording(): Promise<(outcome: SuiteResult) => Promise<void>> {
   const conditions = await readRunConditions();
+  if (isDirty(conditions.commit)) program.error(dirtyRefusal);
   const beganMs = performance.now();
   return ({ specs }) => {
     const minutes = Math.round((performance.now() - beganMs) / 60_000);

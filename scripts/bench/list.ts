@@ -77,7 +77,7 @@ export const benchmarks: readonly Benchmark[] = [
     title: "Compared with upstream Kubernetes",
     isHeadline: true,
     about:
-      "Each cell shows the median of the rounds, with the minimum and maximum in parentheses. The **baseline** is an ideal server that only handles TLS, returns a fixed response, and syncs once per batch of writes. kubun's lead is how many times faster or smaller it is than upstream. The goal is a lead of 5 × or 70 % of the baseline's speed, without losing a round to upstream. [Decision 0065](../docs/decisions/0065-beside-upstream.md) describes the setup.",
+      "Each cell shows the median of the rounds, with the minimum and maximum in parentheses. The **baseline** is an ideal server that only handles TLS, returns a fixed response, and syncs once per batch of writes. kubun's lead is how many times faster or smaller it is than upstream. The goal is a lead of 5 × or 70 % of the baseline's speed, without losing a round to upstream. [The benchmark's description](../docs/guides/benchmarks.md#upstream-kubernetes) has the setup.",
     format: (results) => formatComparisonTables(results as ComparisonReport),
     recordsItself: true,
   },
@@ -86,7 +86,7 @@ export const benchmarks: readonly Benchmark[] = [
     title: "A cluster in use",
     isHeadline: true,
     about:
-      "One node runs 50 pods with probes and logs, 120 watched CRDs, ten leader election Leases, a CronJob and metrics scrapes for 20 minutes. Only kubun also serves Ingress requests. The figures exclude the containers' own memory, CPU time and logs. [The benchmark's description](../docs/internals/benchmarks.md#a-cluster-in-use) has the details.",
+      "One node runs 50 pods with probes and logs, 120 watched CRDs, ten leader election Leases, a CronJob and metrics scrapes for 20 minutes. Only kubun also serves Ingress requests. The figures exclude the containers' own memory, CPU time and logs. [The benchmark's description](../docs/guides/benchmarks.md#a-cluster-in-use) has the details.",
     goals: [
       leadInUse("memory", "memoryMegabytes"),
       leadInUse("CPU", "cpuPercent"),
@@ -110,7 +110,7 @@ export const benchmarks: readonly Benchmark[] = [
     title: "Compared with Docker Swarm and Nomad",
     isHeadline: true,
     about:
-      "One node runs web servers that log a line a second. Each has an exec health check, except on Nomad. The figures come from one round, and exclude the containers' own memory and CPU time. [The benchmark's description](../docs/internals/benchmarks.md#swarm-and-nomad) has the details.",
+      "One node runs web servers that log a line a second. Each has an exec health check, except on Nomad. The figures come from one round, and exclude the containers' own memory and CPU time. [The benchmark's description](../docs/guides/benchmarks.md#swarm-and-nomad) has the details.",
     goals: [
       leadOverPeers("start → first container", "s", 2),
       leadOverPeers("scale to 50 containers", "s", 2),
@@ -383,7 +383,7 @@ export const benchmarks: readonly Benchmark[] = [
     name: "agent-scheduler",
     title: "Scheduling throughput",
     about:
-      "Runs the workloads of Kubernetes' `scheduler_perf` through the API server and a durable store. Upstream's threshold is the lowest rate that [its tests accept](../docs/internals/benchmarks.md#comparison-with-kubernetes) on its own machines.",
+      "Runs the workloads of Kubernetes' `scheduler_perf` through the API server and a durable store. Upstream's threshold is the lowest rate that [its tests accept](../docs/guides/benchmarks.md#the-scheduler) on its own machines.",
     tables: [
       {
         list: [],
@@ -435,7 +435,7 @@ export const benchmarks: readonly Benchmark[] = [
     name: "scale",
     title: "Large clusters over the network",
     about:
-      "Each node has 30 pods and its own TLS connection with eight watches, while Deployments replace 100 pods a second for five minutes. The load generator shares the CPUs. [The benchmark's description](../docs/internals/benchmarks.md#large-clusters) explains the series.",
+      "Each node has 30 pods and its own TLS connection with eight watches, while Deployments replace 100 pods a second for five minutes. The load generator shares the CPUs. [The benchmark's description](../docs/guides/benchmarks.md#large-clusters) explains the series.",
     chart: { path: "docs/pictures/scale.svg", draw: drawScaleChart },
     measurements: { "upstream: most nodes within the SLOs": ["largest", "upstream"] },
     goals: [

@@ -19,11 +19,16 @@ export function describeMachine({ cores, cpu, memoryGiB, kernel, load, date }: R
 
 const busyShareMax = 0.25;
 
+export const isDirty = (commit: string): boolean => commit.endsWith("-dirty");
+export const dirtyRefusal =
+  "Nothing is recorded with uncommitted changes, because nobody could repeat the run. Commit them first.";
+
 /** Returns why this run must not be recorded, or undefined. `flags` excludes `--record`. */
 export function reasonNotToRecord(
   flags: readonly string[],
-  { cores, load }: Pick<RunConditions, "cores" | "load">,
+  { commit, cores, load }: Pick<RunConditions, "commit" | "cores" | "load">,
 ): string | undefined {
+  if (isDirty(commit)) return dirtyRefusal;
   if (flags.length > 0)
     return `Nothing is recorded with ${flags.join(" ")}: recordings must use the benchmark's default sizes.`;
   const loadMax = cores * busyShareMax;

@@ -42,6 +42,6 @@ test("the chart shows the benchmark in which kubun is slower, and the test condi
 });
 
 test("the documentation shows the chart, and bench/RESULTS.md shows the table", () => {
-  expect(readFileSync("docs/internals/benchmarks.md", "utf8")).toContain("pictures/beside-upstream.svg");
+  expect(readFileSync("docs/guides/benchmarks.md", "utf8")).toContain("pictures/beside-upstream.svg");
   expect(readFileSync("bench/RESULTS.md", "utf8")).toContain("kubun's lead");
 });
