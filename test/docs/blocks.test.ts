@@ -74,6 +74,8 @@ describe("documented agent commands", () => {
 function unknownWords(command: Command, [word, ...rest]: readonly string[], path = "agent"): readonly string[] {
   if (word === undefined || word === "--") return [];
   if (!/^--?[a-zA-Z]/.test(word)) {
+    // The words after the service of `compose exec` belong to the container's command.
+    if (Reflect.get(command, "_passThroughOptions") && command.commands.length === 0) return [];
     if (command.commands.length === 0) return unknownWords(command, rest, path);
     const child = command.commands.find((each) => [each.name(), ...each.aliases()].includes(word));
     if (child) return unknownWords(child, rest, `${path} ${word}`);

@@ -62,11 +62,11 @@ describe.skipIf(cannotRun(noTool("chromium")))("the documentation in a browser",
       await page.goto("/docs/");
       await page.keyboard.press("/");
       await page.keyboard.type("replacing certificate autority");
-      await page.locator("dialog li:first-child", { hasText: "Replacing a certificate authority" }).waitFor();
+      await page.locator("dialog li:first-child", { hasText: "Replace a certificate authority" }).waitFor();
       expect(await accessibilityViolations(page)).toEqual([]);
       await page.keyboard.press("ArrowDown");
       await page.keyboard.press("Enter");
-      await page.waitForURL("**/docs/guides/certificates/#replacing-a-certificate-authority");
+      await page.waitForURL("**/docs/guides/certificates/#replace-a-certificate-authority");
     }));
 
   test("the mobile layout has a menu, and the theme choice persists", () =>

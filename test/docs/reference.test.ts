@@ -15,7 +15,7 @@ test.each([
   ["configuration", "`--audit-log-batch-max-size"],
   ["kinds", "### NodePool"],
   ["problems", "## PodCrashing"],
-  ["ingress-nginx", "`server-alias`"],
+  ["compatibility", "`server-alias`"],
 ])("the %s page has %s", (name, text) => {
   expect(sections.get(`docs/reference/${name}.md`)).toContain(text);
 });

@@ -42,7 +42,7 @@ test("page links and search results point to existing pages and headings", () =>
   }[];
   expect(parts.filter(({ address }) => !exists(address, ""))).toEqual([]);
   expect([
-    exists("/docs/guides/ingress/#https", ""),
+    exists("/docs/guides/ingress/#get-an-https-certificate", ""),
     exists("/docs/guides/ingress/#nothing", ""),
     exists("nothing/", ""),
   ]).toEqual([true, false, false]);
