@@ -24,7 +24,7 @@ const allSeries: Readonly<
   "kubun, external etcd": { system: "kubunWithEtcd", sizes: sizes.slice(0, 1) },
   upstream: { system: "upstream", sizes },
 };
-/** docs/guides/large-clusters.md recommends Lease renewals instead of heartbeats for larger clusters. */
+/** docs/guides/production-checklist.md recommends Lease renewals instead of heartbeats for larger clusters. */
 const heartbeatNodesMax = 250;
 const isChosen = (name: string): boolean => stringFlag("--only", name === "kubun, external etcd" ? "" : name) === name;
 

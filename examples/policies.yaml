@@ -1,4 +1,4 @@
-# Policies for namespaces with the label `policies=strict`. docs/guides/policies.md explains them.
+# Policies for namespaces with the label `policies=strict`. docs/guides/extending.md explains them.
 
 # Rejects Deployments with more replicas than their namespace allows.
 apiVersion: admissionregistration.k8s.io/v1

@@ -32,8 +32,8 @@ const internal = "a detail of upstream's implementation, which clients do not se
 /** Feature gates that this release turns on. */
 const newGates: Notes = {
   AllowUnsafeMalformedObjectDeletion: "done: apiserver/handlers/write/delete-unreadable.ts",
-  ClusterTrustBundle: "done: docs/guides/pod-certificates.md",
-  ClusterTrustBundleProjection: "done: docs/guides/pod-certificates.md",
+  ClusterTrustBundle: "done: docs/guides/certificates.md",
+  ClusterTrustBundleProjection: "done: docs/guides/certificates.md",
   ConcurrentWatchObjectDecode: internal,
   DRADeviceTaintRules: "done: docs/guides/devices.md",
   DRAFractionalCapacityRange: "not compared with upstream's allocator yet",
@@ -51,7 +51,7 @@ const newGates: Notes = {
   NativeHistograms: "missing: metrics have classic histograms",
   NodeControllerLeaseCircuitBreaker: internal,
   PersistentVolumeClaimUnusedSinceTime: "done: docs/reference/volumes.md",
-  PodCertificateRequest: "done: docs/guides/pod-certificates.md",
+  PodCertificateRequest: "done: docs/guides/certificates.md",
   PodLevelResourcesFixDefaulting: "part of pod-level resources",
   PodLevelResourcesFixKubeletQOSClass: "part of pod-level resources",
   PodsAPI: "done: docs/reference/pods.md",

@@ -1,4 +1,4 @@
-/** Builds the documentation site from docs/. */
+/** Builds the documentation site from docs/. See docs/internals/dashboard.md#the-documentation. */
 import { existsSync, readFileSync } from "node:fs";
 import { posix } from "node:path";
 import { logoSvg } from "#dashboard/model/logo.ts";

@@ -54,7 +54,11 @@ describe.skipIf(cannotRun(skipReason))("the documentation", () => {
   for (const page of pages.filter(({ blocks }) => blocks.some(isRunnableBlock))) {
     const missing = missingProgram(page);
     test.concurrent.skipIf(
-      cannotRun(skipReason, missing && `${missing} is not installed`, page.file === "docs/guides/pod-network.md" && noIpv6),
+      cannotRun(
+        skipReason,
+        missing && `${missing} is not installed`,
+        page.file === "docs/guides/pod-network.md" && noIpv6,
+      ),
     )(`the commands of ${page.file} work`, () => machines.run(() => runPageCommands(page.blocks, options)), timeoutMs);
   }
 

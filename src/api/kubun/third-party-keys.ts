@@ -1,6 +1,6 @@
 /**
  * Requests that manifests address to other products, and what kubun does with each. None is ignored silently.
- * docs/reference/other-products.md is the user's view of this table.
+ * docs/reference/compatibility.md is the user's view of this table.
  */
 import type { Node, Pod } from "../types/core.v1.ts";
 

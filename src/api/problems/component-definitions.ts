@@ -351,7 +351,7 @@ export const componentProblemDefinitions = {
   PolicyBlocksDns: {
     severity: "warning",
     what: "Network policies allow DNS only to kube-dns pods, which kubun does not run, so the selected pods cannot resolve names.",
-    remedy: "Allow port 53 to Cilium's entity host. docs/guides/cilium.md has a policy for all pods.",
+    remedy: "Allow port 53 to Cilium's entity host. docs/guides/cni.md has a policy for all pods.",
   },
   PeerEjected: {
     severity: "warning",

@@ -8,7 +8,7 @@ import type { ControlPlaneComposition } from "../server/composition.ts";
 
 const help = {
   etcd: "kubun standing in for envtest's etcd. It only serves /health; kube-apiserver keeps the objects in memory.",
-  "kube-apiserver": "kubun standing in for envtest's kube-apiserver. See docs/guides/envtest.md.",
+  "kube-apiserver": "kubun standing in for envtest's kube-apiserver. See docs/guides/extending.md.",
 };
 
 /** Runs until a signal terminates the process. There is no state to save. */

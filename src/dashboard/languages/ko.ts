@@ -210,7 +210,7 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
   PolicyBlocksDns: {
     what: "네트워크 정책이 kubun에는 없는 kube-dns 파드로만 DNS를 허용하므로, 선택된 파드가 이름을 확인할 수 없습니다.",
     remedy:
-      "Cilium의 host 엔티티로 가는 53번 포트를 허용하세요. 모든 파드에 적용할 정책은 docs/guides/cilium.md에 있습니다.",
+      "Cilium의 host 엔티티로 가는 53번 포트를 허용하세요. 모든 파드에 적용할 정책은 docs/guides/cni.md에 있습니다.",
   },
   PeerEjected: {
     what: "다른 노드가 핑에 응답하지 않아 {name} 노드가 그 노드의 파드로 서비스 트래픽을 보내지 않습니다.",

@@ -5,7 +5,7 @@ import { dnsAddress } from "./agent.ts";
 import type { Fault, FaultContext } from "./fault.ts";
 
 const podCidr = "10.42.0.0/16";
-/** The ports listed in docs/guides/host-configuration.md, plus the etcd API port for the run's store clients. */
+/** The ports listed in docs/reference/ports.md, plus the etcd API port for the run's store clients. */
 const openPorts = "80,443,2379,2380,6443,10250";
 
 const closedTable = `nft '

@@ -61,7 +61,7 @@ const node = {
   isApiOnly: {
     flag: "--api-only",
     description:
-      "run only the API server and the store, without a node, scheduler or controllers (docs/guides/envtest.md)",
+      "run only the API server and the store, without a node, scheduler or controllers (docs/guides/extending.md)",
     default: "false",
     read: read.boolean,
   },

@@ -1,4 +1,4 @@
-/** Formats a server's memory usage from its metrics (docs/guides/metrics.md). */
+/** Formats a server's memory usage from its metrics (docs/reference/metrics.md). */
 import { formatTable } from "#cli/output/index.ts";
 import { formatBytes, getKey, lookupTable } from "#lib/base/index.ts";
 

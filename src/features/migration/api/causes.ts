@@ -32,7 +32,7 @@ const lost = cause("lost");
 const unknown = cause("unknown");
 
 const keepTraefik =
-  'Start kubun with "--disable ingress", and install Traefik\'s chart with your values before you apply any route. See "Keeping Traefik" in docs/guides/traefik.md.';
+  'Start kubun with "--disable ingress", and install Traefik\'s chart with your values before you apply any route. See "Keeping Traefik" in docs/guides/from-kubernetes.md.';
 
 const causes = {
   Unchanged: unchanged("These work as they are."),
@@ -63,7 +63,7 @@ const causes = {
   ),
   ProxySetting: step(
     "kubun does not read the ingress-nginx ConfigMap.",
-    "If an application depends on a setting, look for an equivalent annotation in docs/reference/ingress-nginx.md.",
+    "If an application depends on a setting, look for an equivalent annotation in docs/reference/compatibility.md.",
   ),
   AnnotationRefused: protection(
     "kubun cannot enforce an annotation of these Ingresses.",
@@ -159,7 +159,7 @@ const causes = {
   HostData: step("These use files on the old nodes.", "Copy the files to the same path on the new nodes."),
   HostInternals: lost(
     "These mount files of k3s, kubeadm or the container runtime, which a kubun node does not have.",
-    "Remove the mount, or see docs/reference/node-agents.md.",
+    "Remove the mount, or see docs/reference/compatibility.md.",
   ),
 
   Node: step(

@@ -1,7 +1,7 @@
 /**
  * Detects pods of third-party node agents (log collectors, drivers) that expect host paths or ports
  * which this node lacks. A missing host path is created as an empty directory, so without a warning such a pod would
- * run and silently do nothing. docs/reference/node-agents.md lists the charts on which the rules are based.
+ * run and silently do nothing. docs/reference/compatibility.md lists the charts on which the rules are based.
  */
 import { resolve } from "node:path/posix";
 import type { Pod } from "#api/types/core.v1.ts";

@@ -1,4 +1,4 @@
-/** Deployment annotations that enable guarded rollouts (docs/guides/rollouts.md). */
+/** Deployment annotations that enable guarded rollouts (docs/guides/continuous-deployment.md). */
 import { parseDuration } from "#lib/base/index.ts";
 import type { KubeObject } from "#api/meta/object.ts";
 import { type FieldError, invalidValue } from "#api/meta/status.ts";

@@ -1,6 +1,6 @@
 /**
  * Docker container settings that have no pod field. They are stored as JSON in the annotation
- * `container.kubun.dev/<container name>` (docs/guides/pods.md, docs/internals/applications.md#docker-options).
+ * `container.kubun.dev/<container name>` (docs/reference/pods.md, docs/internals/applications.md#docker-options).
  */
 import { shutdownReason } from "#api/kubun/node-shutdown.ts";
 import type { Draft } from "#api/meta/object.ts";

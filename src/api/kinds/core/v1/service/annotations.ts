@@ -1,5 +1,5 @@
 /**
- * Service annotations that provide the behavior of Docker networks and published ports (docs/guides/services.md,
+ * Service annotations that provide the behavior of Docker networks and published ports (docs/reference/networking.md,
  * docs/internals/applications.md#virtual-ips).
  */
 import type { Draft } from "#api/meta/object.ts";
