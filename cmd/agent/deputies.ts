@@ -171,6 +171,14 @@ const controllers: readonly Deputy[] = [
     administratorIn: ["app/leader/controllers.host.ts", "features/backup/app/restored-backup.host.ts"],
   },
   {
+    trigger: "A node's inventory has a copy of a local volume that is newer than the volume's record.",
+    action: "Lists the copy, keeps pods off the volume, and deletes its pods until an administrator chooses.",
+    check:
+      "The label must have the PersistentVolume's UID, which only a node that has had the volume is told. " +
+      "No file is deleted, and the volume is never switched.",
+    controllers: ["volume-record-controller"],
+  },
+  {
     trigger: "A tenant claims a replicated volume, or its node stops reporting.",
     action: "Copies the volume to another node, fences and deletes its pods, and switches it to the copy.",
     check:

@@ -1018,7 +1018,7 @@ test("the browser bundle is small", async () => {
     minify: true,
     plugins: [treeShakingPlugin],
   });
-  expect(outputs[0]!.size).toBeLessThan(165_000);
+  expect(outputs[0]!.size).toBeLessThan(185_000);
 });
 
 test.each(["jobs", "daemonSets"])("a Service for %s is not reported when no pod is running", (kind) => {

@@ -95,6 +95,7 @@ export { defineResource, listKindOf, separateStatusStrategy, statusSubresource }
 export * from "./quota/index.ts";
 export * from "./kinds/storage/host-paths.ts";
 export * from "./kinds/storage/local-volumes.ts";
+export * from "./volumes/index.ts";
 export * from "./kinds/storage/volumes.ts";
 export * from "./kinds/storage/single-writer.ts";
 export { formatIndexes, readIndexes } from "./kinds/batch/v1/indexes.ts";

@@ -3,9 +3,8 @@
  * Raft, heartbeats, fences, the replication controller and both kubelets. `KUBUN_SEED` selects the first seed.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { parseTime } from "#api/index.ts";
+import { parseTime, rewindsOf } from "#api/index.ts";
 import { simulationComposition } from "#cmd/library/composition.ts";
-import { rewindsOf } from "#features/backup/api/rewinds.ts";
 import { volumeReplications } from "#features/replication/api/index.ts";
 import { chooseFault, type Fault } from "#lab/cluster-sim/faults.ts";
 import { type Cluster, type Container, resources, startClusterOnPlatform } from "#lab/library/index.ts";

@@ -18,6 +18,15 @@ export interface LocalDirectory {
   readonly setAsideFrom?: string | undefined;
   /** Set if the directory was made from a standby's copy, which has the writes before this time. Cleared likewise. */
   readonly copyTime?: string | undefined;
+  /** When the directory's claim was deleted. The node may free it early. Cleared likewise. */
+  readonly deletedAt?: string | undefined;
+  /** The PersistentVolume that `epoch` and `supersededAt` refer to. */
+  readonly volumeUid?: string | undefined;
+  /** The latest epoch of the volume's record in which a pod has mounted the directory. */
+  readonly epoch?: string | undefined;
+  /** An epoch in which the volume had other files, at `supersededBy`. Both are cleared when a pod mounts these again. */
+  readonly supersededAt?: string | undefined;
+  readonly supersededBy?: string | undefined;
   /** The node stops the directory's pods when it loses contact with the servers, and withdraws this before it ceases to. */
   readonly fenced?: boolean | undefined;
 }
@@ -33,6 +42,11 @@ const directory = objectProperty(
     capacityBytes: countProperty,
     setAsideFrom: { type: "string", maxLength: 253, description: "The volume that had these files before an import." },
     copyTime: { type: "string", maxLength: 20, description: "The time of the standby copy that these files are." },
+    deletedAt: { type: "string", maxLength: 20, description: "When the claim of these files was deleted." },
+    volumeUid: { type: "string", maxLength: 64, description: "The PersistentVolume that last had these files." },
+    epoch: { type: "string", maxLength: 20, description: "When that volume was given these files." },
+    supersededAt: { type: "string", maxLength: 20, description: "When that volume was given other files." },
+    supersededBy: { type: "string", maxLength: 509, description: "Those files, as NODE/DIRECTORY." },
     fenced: { type: "boolean", description: "Whether the node stops the directory's pods when it loses the servers." },
   },
   ["kind", "name"],

@@ -49,5 +49,6 @@ export {
 export { QueueMetrics, RequestMetrics } from "./metrics.ts";
 export * from "./loaded-images.ts";
 export { reviewCurrentUser } from "./current-user.ts";
-export { switchVolumeDirectory } from "./switch-volume.ts";
+export { describeReplacedFiles } from "./replaced-files.ts";
+export { changeVolume, finishSwitch, reportRewinds, stopVolumePods, switchVolumes, wakePods } from "./switch-volume.ts";
 export { ensureNamespace } from "./ensure-namespace.ts";

@@ -6,6 +6,8 @@ import { completion, defineKubeletRoute, queryNumber } from "./route.ts";
 /** Each point has a time in milliseconds, CPU cores and memory bytes. */
 const usageSeries = v.array(v.tuple([v.number(), v.number(), v.number()]));
 
+const labelField = (lengthMax: number) => v.optional(v.pipe(v.string(), v.maxLength(lengthMax)));
+
 export const kubeletRoutes = {
   /** Sends a worker the servers of a restored cluster, as JSON. `taken` means that it keeps its current servers. */
   offerServers: defineKubeletRoute({
@@ -89,10 +91,25 @@ export const kubeletRoutes = {
       method: "DELETE",
       path: `/${kind}/:name`,
       access: "proxy",
-      input: v.object({ name: v.string() }),
+      input: v.object({ name: v.string(), ifNeverMounted: v.optional(v.literal("true")) }),
       output: completion,
       timeoutMs: 60 * 60_000,
     }),
+  /** Changes the label of a volume's directory. An empty value removes its field. Fails if the directory is missing. */
+  labelVolume: defineKubeletRoute({
+    method: "PUT",
+    path: "/localVolumes/:name/label",
+    access: "proxy",
+    input: v.object({
+      name: v.string(),
+      deletedAt: labelField(20),
+      volumeUid: labelField(64),
+      supersededAt: labelField(20),
+      supersededBy: labelField(509),
+    }),
+    output: completion,
+    timeoutMs: 60_000,
+  }),
 };
 
 export type ServerListOfferResponse = v.InferOutput<typeof kubeletRoutes.offerServers.output>;

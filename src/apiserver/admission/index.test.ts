@@ -57,6 +57,7 @@ test.each([
     "CREATE UPDATE",
     "cronjobs daemonsets deployments horizontalpodautoscalers horizontalpodautoscalers jobs networkpolicies poddisruptionbudgets pods pods/ephemeralcontainers replicasets replicationcontrollers services statefulsets",
   ],
+  ["VolumeRewindAuthors", "CREATE UPDATE", "persistentvolumeclaims persistentvolumeclaims/status"],
   ["ClaimStatusAuthors", "UPDATE", "resourceclaims/status"],
   ["DNSPolicyPeers", "CREATE UPDATE", "networkpolicies"],
 ])("the %s plugin handles %s of %s, but not custom resources with the same names", (name, operations, expected) => {

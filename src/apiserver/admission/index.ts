@@ -38,6 +38,7 @@ import { storageObjectInUseProtection } from "./plugins/storage-object-in-use-pr
 import { taintNodesByCondition } from "./plugins/taint-nodes-by-condition.ts";
 import { tenantListLimits } from "./plugins/tenant-list-limits.ts";
 import { trafficReportRestriction } from "./plugins/traffic-report-authors.ts";
+import { volumeRewindAuthors } from "./plugins/volume-rewind-authors.ts";
 import { mutatingPolicies } from "./policies/mutating.ts";
 import { policyParamAccess } from "./policies/param-access.ts";
 import { validatingPolicies } from "./policies/validating.ts";
@@ -84,6 +85,7 @@ export function allAdmissionPlugins(
     deviceRequests(context),
     claimStatusRestriction(context),
     trafficReportRestriction,
+    volumeRewindAuthors(context),
     clusterImageDigests(context),
     dnsConfigValidation(context.clusterDns),
     dnsPolicyPeers(context.clusterDns),

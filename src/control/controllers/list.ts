@@ -60,6 +60,7 @@ export { storageVersionMigrator } from "./storageversionmigration/controller.ts"
 export { unservedFeaturesController } from "./unserved-features/controller.ts";
 export { validatingAdmissionPolicyController } from "./validatingadmissionpolicy/controller.ts";
 export { volumeMoveController } from "./volume-move/controller.ts";
+export { volumeRecordController } from "./volume-record/controller.ts";
 export { attachDetachController, attachedVolumesController } from "./volumeattachment/controller.ts";
 export {
   snapshotContentController,

@@ -13,7 +13,6 @@ export {
   watchChanges,
 } from "./controller.ts";
 export { preferredNodeAddresses, affectsLoadBalancers, isLoadBalancerNode } from "./load-balancer/node-addresses.ts";
-export { removeVolumeFromNode } from "./local-volumes/node-disks.ts";
 export { fenceExpiryMs } from "./node/fence.ts";
 export { HeartbeatTracker } from "./node/heartbeats.ts";
 export { evictPod } from "./shared/disruption.ts";
@@ -28,3 +27,5 @@ export {
   writeAll,
   writeStatus,
 } from "./shared/writes.ts";
+export { isOnLostNode } from "./volume-record/controller.ts";
+export { discardUnusedDirectory } from "./volume-record/discard.ts";

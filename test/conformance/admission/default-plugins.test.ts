@@ -17,6 +17,7 @@ const additional: Readonly<Record<string, string>> = {
   AdmissionPolicyParamAccess: "upstream checks it in the storage of policies and bindings",
   ReplaceBeforeEviction: "it acts only on Deployments with the annotation kubun.dev/replace-before-eviction",
   ClaimStatusAuthors: "upstream checks it in the strategy of ResourceClaims",
+  VolumeRewindAuthors: "protects a claim annotation that only kubun has",
   NamespaceGrants: "protects Namespace labels that only kubun has",
   TenantListLimits: "applies only to namespaces that kubun has created",
   DeviceRequests: "upstream checks it in the validation of ResourceClaims and DeviceClasses",

@@ -5,8 +5,8 @@
 import { describe, expect, test } from "bun:test";
 import { appendFileSync, copyFileSync, mkdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { rewindsOf } from "#api/index.ts";
 import type { PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
-import { rewindsOf } from "#features/backup/api/rewinds.ts";
 import type { VolumeReplication } from "#features/replication/api/index.ts";
 import type { VolumeListRow } from "#features/volumes/problems/index.ts";
 import { SeededRandom } from "#lab/sim/index.ts";

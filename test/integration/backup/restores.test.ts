@@ -6,6 +6,7 @@ import {
   localVolumeInventories,
   localVolumeNodeOf,
   volumeNodeAffinityFor,
+  volumeHolderOf,
 } from "#api/index.ts";
 import { restoredByAnnotation } from "#api/kubun/index.ts";
 import type { RuleContext } from "#api/problems/index.ts";
@@ -309,11 +310,16 @@ describe("a volume restore", () => {
     await step();
     const { intercept } = controller;
     controller.intercept = (line, request) =>
-      controller.writes.includes("PATCH persistentvolumes/data")
+      controller.writes.includes("PATCH persistentvolumeclaims/data")
         ? apiErrorResponse(500, "InternalError")
         : intercept(line, request);
     await expect(step()).rejects.toThrow("InternalError");
-    const reported = async () => [...rewindProblems({ persistentVolumeClaims: [await api.get(claims, "data")] })];
+    const reported = async () => [
+      ...rewindProblems({
+        persistentVolumeClaims: [await api.get(claims, "data")],
+        persistentVolumes: [await api.get(volumes, "data")],
+      }),
+    ];
     const expected = [
       { code: "VolumeRewound", parameters: { directory: "m1/data", backupTime: expect.stringMatching(/^20.*Z$/) } },
     ];
@@ -327,7 +333,7 @@ describe("a volume restore", () => {
 
   test("populates a new directory, switches to it, and restarts the pods that use the old files", async () => {
     await api.add(pods, podOf("waiting", ["data"], { status: { phase: "Pending" } }));
-    const { controller, step, kubelet, unique, uid } = await start(ofData);
+    const { controller, step, kubelet, unique } = await start(ofData);
     const directory = `data.${unique}`;
     expect(await step()).toEqual({ phase: "Restoring", node: "m1", directories: [directory] });
     expect(await step()).toEqual({
@@ -338,17 +344,18 @@ describe("a volume restore", () => {
     });
     expect(controller.writes).toEqual([
       "POST nodes/m1/proxy/backups/restore",
+      "PATCH persistentvolumes/data",
+      "DELETE pods/db",
       "PATCH persistentvolumeclaims/data",
       "PATCH persistentvolumes/data",
       "PATCH persistentvolumeclaims/data",
-      "DELETE pods/db",
       "PUT restores/r/status",
     ]);
     expect(kubelet.jobs).toMatchObject([
       { repository: { url: `${bucket}/m1` }, snapshotId: "data", directory, capacityBytes: 1024, sizeBytes: 7 },
     ]);
     expect(await dataLocation()).toBe(`m1/${directory}`);
-    expect((await api.get(claims, "data")).metadata.annotations).toContainValues(["m1", uid]);
+    expect((await api.get(claims, "data")).metadata.annotations).toContainValue("m1");
     expect(await api.names(pods)).toEqual(["db (terminating)", "waiting", "web"]);
     expect(controller.events).toEqual([]);
   });
@@ -360,7 +367,7 @@ describe("a volume restore", () => {
     "DELETE pods/db",
     "PUT restores/r/status",
   ])("that is interrupted at %s resumes, and sets only the old directory aside", async (write) => {
-    const { controller, step, unique, uid } = await start(ofData);
+    const { controller, step, unique } = await start(ofData);
     const directories = ["data", `data.${unique}`].map((name) => ({ kind: "localVolumes" as const, name }));
     await api.add(localVolumeInventories, { metadata: { name: "m1" }, spec: { directories } });
     await step();
@@ -376,7 +383,8 @@ describe("a volume restore", () => {
       [localVolumeAnnotations.directory]: `data.${unique}`,
       [localVolumeAnnotations.setAside]: "m1/data",
     });
-    expect((await api.get(claims, "data")).metadata.annotations).toContainValue(uid);
+    expect((await api.get(claims, "data")).metadata.annotations).toContainValue("m1");
+    expect(volumeHolderOf(await api.get(volumes, "data"))).toBeUndefined();
     expect(await api.names(pods)).toEqual(["db (terminating)", "web"]);
   });
 
@@ -480,7 +488,7 @@ describe("a volume restore", () => {
     await api.patch(volumes, "data", patch);
     const { controller, step } = await start(ofData);
     expect((await step(2)).phase).toBe("Succeeded");
-    expect(controller.writes.slice(1, -1)).toEqual(["PATCH persistentvolumes/data"]);
+    expect(new Set(controller.writes.slice(1, -1))).toEqual(new Set(["PATCH persistentvolumes/data"]));
   });
 
   test("of missing files waits for the node, and keeps the directory and the pods", async () => {
@@ -541,8 +549,8 @@ describe("a volume restore", () => {
     await api.add(volumes, volumeOf("other"));
     const both = ["other", "data"].map((name) => ({ source: name, volumeName: name }));
     const { controller, step, faults, unique } = await start({ volumes: both });
-    faults.set("PATCH persistentvolumes/data", apiErrorResponse(409, "Conflict"));
-    expect((await step(2)).error).toBe("Conflict");
+    faults.set("PATCH persistentvolumes/data", apiErrorResponse(500, "InternalError"));
+    expect((await step(2)).error).toBe("InternalError");
     faults.clear();
     await setReady("m1", true);
     await setReady("m2", false);

@@ -1,8 +1,7 @@
 import { expect } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { localVolumeAnnotations, localVolumeInventories, volumeMoves } from "#api/index.ts";
+import { localVolumeAnnotations, localVolumeInventories, volumeMoves, rewindsOf } from "#api/index.ts";
 import { backupRules, backups, savedPathAnnotation } from "#features/backup/api/index.ts";
-import { rewindsOf } from "#features/backup/api/rewinds.ts";
 import { dryRuns, formats, helpTranscript, note, reply, run, runEach, transcript } from "./harness.ts";
 import {
   add,

@@ -61,22 +61,22 @@ test.each<[string, (t: Writer) => Promise<unknown>]>([
 ])("a volume is neither moved nor deleted until a pod that was deleted by force %s has stopped", async (_, act) => {
   await using t = await startWriter();
   await act(t);
-  await expect(t.volumes().allowReader("data", "n2")).rejects.toThrow(refusal);
+  await expect(t.volumes().transfers.allowReader("data", "n2")).rejects.toThrow(refusal);
   await expect(t.volumes().remove("localVolumes", "data")).rejects.toThrow(refusal);
   await t.eventually(async () => {
     await t.world.advance(1000);
     return (await t.runtime.listContainers()).every(({ state }) => state !== "running");
   });
-  expect(await t.volumes().allowReader("data", "n2")).toEqual({ isInUse: false });
+  expect(await t.volumes().transfers.allowReader("data", "n2")).toEqual({ isInUse: false });
 });
 
 test("a restarted kubelet that has not heard of the deletion protects that pod's volume, and no other", async () => {
   await using t = await startWriter();
   await restartDuringMove(t);
   // The move is not refused, because it can evict this pod.
-  expect(await t.volumes().allowReader("data", "n2")).toEqual({ isInUse: true });
+  expect(await t.volumes().transfers.allowReader("data", "n2")).toEqual({ isInUse: true });
   await expect(t.volumes().remove("localVolumes", "data")).rejects.toThrow(refusal);
-  expect(await t.volumes().allowReader("other", "n2")).toEqual({ isInUse: false });
+  expect(await t.volumes().transfers.allowReader("other", "n2")).toEqual({ isInUse: false });
 });
 
 test("a volume whose label could not be written is protected too", async () => {
@@ -85,7 +85,7 @@ test("a volume whose label could not be written is protected too", async () => {
   t.host.put(`${path}/rows`, "1");
   t.host.put(siblingPath(path, "label"), undefined);
   await restartDuringMove(t);
-  expect(await t.volumes().allowReader("data", "n2")).toEqual({ isInUse: true });
+  expect(await t.volumes().transfers.allowReader("data", "n2")).toEqual({ isInUse: true });
   await expect(t.volumes().remove("localVolumes", "data")).rejects.toThrow(refusal);
 });
 
@@ -103,8 +103,8 @@ test("without a restart, a force-deleted pod holds up only its own volume", asyn
   await t.createPod("web", {});
   await t.untilPhase("web", "Running");
   for (const name of ["db", "web"]) await t.forceDelete(name);
-  expect(await t.volumes().allowReader("data", "n2")).toEqual({ isInUse: true });
-  expect(await t.volumes().allowReader("other", "n2")).toEqual({ isInUse: false });
+  expect(await t.volumes().transfers.allowReader("data", "n2")).toEqual({ isInUse: true });
+  expect(await t.volumes().transfers.allowReader("other", "n2")).toEqual({ isInUse: false });
 });
 
 test.each<[string, (t: Writer) => Promise<unknown>]>([
@@ -129,7 +129,7 @@ test.each<[string, (t: Writer) => Promise<unknown>]>([
   await t.restart();
   await t.world.advance(70_000);
   expect(t.kubelet.problems()).toEqual([]);
-  expect(await t.volumes().allowReader("data", "n2")).toEqual({ isInUse: false });
+  expect(await t.volumes().transfers.allowReader("data", "n2")).toEqual({ isInUse: false });
 });
 
 test("a runtime that is down is not mistaken for a pod that cannot be killed", async () => {

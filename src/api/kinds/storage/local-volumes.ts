@@ -1,6 +1,6 @@
 /**
  * Local volume conventions shared by controllers, kubelets and the CLI
- * (docs/internals/volumes.md#where-a-volumes-files-are).
+ * (docs/internals/volumes.md#one-record-for-each-volume).
  *
  * The PersistentVolume records the node and directory that hold the data. A move or restore fills a directory with a
  * new name, and then updates both in one write. An old directory is therefore never mounted again, even if its node
@@ -31,12 +31,14 @@ export const localVolumeAnnotations = {
    * recreated.
    */
   used: "local.kubun.dev/first-used-at",
-  /** On a PersistentVolume: the VolumeMove or failover that is switching its directory. No pod may mount the volume meanwhile. */
+  /** On a PersistentVolume: its `VolumeHolder`, such as a VolumeMove's name. No pod may mount the volume meanwhile. */
   moving: "local.kubun.dev/active-move",
   /** On a PersistentVolume: the directories that restores have replaced and kept, as `NODE/DIRECTORY,…`. */
   setAside: "local.kubun.dev/set-aside-directories",
   /** Like `setAside`, for directories that were unreachable or missing when a restore replaced them. */
   newerFiles: "local.kubun.dev/newer-directories",
+  /** On a PersistentVolume: the epochs of its `VolumeRecord`, and the details of the directories above, as JSON. */
+  history: "local.kubun.dev/history",
   /** On a PersistentVolume that was restored from an earlier volume of its claim: `BACKUP-UID/VOLUME`. */
   restoredFrom: "local.kubun.dev/restored-from",
   /** On a replicated PersistentVolume: the node constraints of its last pods as JSON, which restrict its standby. */
@@ -48,9 +50,6 @@ export const localVolumeAnnotations = {
   /** On a claim that `agent volume import` has created: `true`. The first application that needs the claim adopts it. */
   imported: "local.kubun.dev/imported",
 } as const;
-
-/** The value of the `moving` annotation during a failover. No VolumeMove can have this name. */
-export const failoverMark = "kubun.dev/failover";
 
 /** The first path segment of the kubelet's routes. */
 export type LocalStorageKind = "localVolumes" | "localSnapshots";
@@ -119,31 +118,6 @@ export const localVolumeNodeOf = ({ spec }: Manifest<PersistentVolume>): string 
 export const isLocalVolumeUsed = ({ metadata }: Draft<PersistentVolume>): boolean =>
   metadata.annotations?.[localVolumeAnnotations.used] !== undefined;
 
-type DirectoryList = "setAside" | "newerFiles";
-
-/** Returns the volume's former directories of one kind, each as `NODE/DIRECTORY`. */
-export const formerDirectoriesOf = ({ metadata }: Draft<PersistentVolume>, list: DirectoryList): readonly string[] =>
-  metadata.annotations?.[localVolumeAnnotations[list]]?.split(",") ?? [];
-
-/** Older directories are reported as unknown, so that they do not pile up unnoticed. */
-const formerDirectoriesMax = 10;
-
-/** Returns the annotations that list a directory, by default the volume's current one, in `list` only, or in no list. */
-export function formerDirectoryAnnotationsOf(
-  volume: Manifest<PersistentVolume>,
-  list: DirectoryList | undefined,
-  current = `${localVolumeNodeOf(volume)}/${localDirectoryOf(volume)}`,
-) {
-  const annotationOf = (each: DirectoryList) => {
-    const all = [
-      ...formerDirectoriesOf(volume, each).filter((id) => id !== current),
-      ...(each === list ? [current] : []),
-    ];
-    return { [localVolumeAnnotations[each]]: all.slice(-formerDirectoriesMax).join() || null };
-  };
-  return { ...annotationOf("setAside"), ...annotationOf("newerFiles") };
-}
-
 export const volumeNodeAffinityFor = (nodeName: string): VolumeNodeAffinity => ({
   required: { nodeSelectorTerms: [{ matchExpressions: [{ key: hostnameLabel, operator: "In", values: [nodeName] }] }] },
 });
@@ -151,8 +125,6 @@ export const volumeNodeAffinityFor = (nodeName: string): VolumeNodeAffinity => (
 export interface LocalVolumeLocation {
   readonly nodeName: string;
   readonly directory: string;
-  /** Additional annotation changes. Null removes an annotation. */
-  readonly annotations?: Readonly<Record<string, string | null>>;
 }
 
 export const isVolumeAt = (volume: Manifest<PersistentVolume>, { nodeName, directory }: LocalVolumeLocation): boolean =>
@@ -288,10 +260,11 @@ export function volumeGroupOf(
 
 /**
  * Reports whether the pod must be replaced to pick up a volume's new directory. A pod that is still waiting on the
- * right node mounts it without a restart.
+ * right node mounts it without a restart. The pod of an import or export never has a sandbox.
  */
-export function mustRestartForVolume({ spec, status }: Pod, nodeName: string): boolean {
+export function mustRestartForVolume(pod: Pod, nodeName: string): boolean {
+  const { spec, status } = pod;
   if (!spec?.nodeName) return false;
   const hasSandbox = isConditionTrue(status?.conditions, "PodReadyToStartContainers") || status?.phase === "Running";
-  return spec.nodeName !== nodeName || hasSandbox;
+  return spec.nodeName !== nodeName || hasSandbox || isMountOnlyPod(pod);
 }

@@ -12,9 +12,16 @@
  *
  * Before Finishing, no pod mounts a new directory and no old directory is deleted, so the move can still be undone.
  */
-import { type Client, resourceReferences, switchVolumeDirectory } from "#api/client/index.ts";
+import { changeVolume, type Client, resourceReferences, wakePods } from "#api/client/index.ts";
 import {
-  failoverMark,
+  commitVolume,
+  describeHolder,
+  isHeldBy,
+  releaseVolume,
+  VolumeConflictError,
+  type VolumeHolder,
+  volumeHolderOf,
+  volumeRecordOf,
   volumeGroupOf,
   isLocalVolume,
   isLocalVolumeUsed,
@@ -25,11 +32,9 @@ import {
   keyOf,
   kubeletEndpointOf,
   kubeletPortDefault,
-  localVolumeAnnotations,
   localDirectoryOf,
   localVolumeNodeOf,
   type VolumeTransferRequest,
-  type LocalVolumeLocation,
   type MovingVolume,
   newVolumeDirectoryName,
   storageBytes,
@@ -42,6 +47,7 @@ import { callKubelet, kubeletRoutes } from "#api/kubelet/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import type { ChooseNodeForVolumes } from "../controller.ts";
 import { type NodeCaller, removeVolumeFromNode } from "../local-volumes/node-disks.ts";
+import { discardUnusedDirectory } from "../volume-record/discard.ts";
 import { PermanentError } from "../shared/phases.ts";
 import { deleteObject, undefinedIfNotFound } from "../shared/writes.ts";
 import { volumeMoveBlockerOf } from "./plan.ts";
@@ -56,12 +62,14 @@ export class VolumeMover {
   readonly #caller: NodeCaller;
   readonly #client: Client;
   readonly #move: VolumeMove;
+  readonly #holder: VolumeHolder;
   readonly #status: VolumeMoveStatus;
 
   constructor(caller: NodeCaller, move: VolumeMove) {
     this.#caller = caller;
     this.#client = caller.client;
     this.#move = move;
+    this.#holder = { kind: "move", name: move.metadata.name };
     this.#status = { phase: "Pending", ...move.status, message: undefined };
   }
 
@@ -115,13 +123,17 @@ export class VolumeMover {
   }
 
   async switchOver(): Promise<VolumeMoveStatus> {
-    const { targetNodeName, volumes: planned = [] } = this.#status;
+    const { volumes: planned = [] } = this.#status;
     const volumes = await this.#volumes();
     await this.#checkNodes();
-    const annotations = { [localVolumeAnnotations.moving]: this.#move.metadata.name };
-    for (const [index, volume] of volumes.entries()) {
-      if (localDirectoryOf(volume) === planned[index]!.targetDirectory) continue;
-      await this.#place(volume, { nodeName: targetNodeName!, directory: planned[index]!.targetDirectory, annotations });
+    const nowMs = this.#caller.world.clock.now();
+    try {
+      for (const [index, volume] of volumes.entries()) {
+        const [from, to] = this.#locationsOf(planned[index]!);
+        await changeVolume(this.#client, volume, (record) => commitVolume(record, this.#holder, { from, to, nowMs }));
+      }
+    } catch (error) {
+      throw error instanceof VolumeConflictError ? new PermanentError(error.message) : error;
     }
     // Any pod missing from this list will see the updated volumes and will not mount them.
     const pods = await this.#podsOnOldNode(volumes);
@@ -136,11 +148,8 @@ export class VolumeMover {
   async finish(): Promise<VolumeMoveStatus> {
     const { targetNodeName, volumes = [] } = this.#status;
     const moved: PersistentVolume[] = [];
-    for (const { name, targetDirectory } of volumes) {
-      const volume = await this.#release(name, targetDirectory, {
-        nodeName: targetNodeName!,
-        directory: targetDirectory,
-      });
+    for (const each of volumes) {
+      const volume = await this.#release(each, { isUndone: false });
       if (volume !== undefined && localVolumeNodeOf(volume) === targetNodeName) moved.push(volume);
     }
     // The scheduler may have bound a pod to the old node before it saw the change. Such a pod has never run, so it is
@@ -154,11 +163,8 @@ export class VolumeMover {
   /** Preserves the status message, which explains why the move failed. */
   async rollBack(): Promise<VolumeMoveStatus> {
     const { targetNodeName, volumes = [] } = this.#status;
-    for (const { name, sourceDirectory, targetDirectory } of volumes) {
-      const volume = await this.#release(name, targetDirectory, {
-        nodeName: this.#move.spec.sourceNodeName,
-        directory: sourceDirectory,
-      });
+    for (const each of volumes) {
+      const volume = await this.#release(each, { isUndone: true });
       if (volume === undefined || localVolumeNodeOf(volume) === targetNodeName) continue;
       // These pods were waiting on the new node and never ran. Force-delete them, because that node may be down.
       const waiting = (await this.#podsBeside(volume)).filter(
@@ -167,7 +173,7 @@ export class VolumeMover {
       for (const pod of waiting) await deleteObject(this.#client, podResource, pod, { gracePeriodSeconds: 0 });
     }
     for (const { name, targetDirectory } of volumes)
-      await this.#removeDirectory(name, targetNodeName!, targetDirectory);
+      await this.#removeDirectory(name, targetNodeName!, targetDirectory, { ifNeverMounted: true });
     return { ...this.#status, phase: "Failed", message: this.#move.status?.message };
   }
 
@@ -211,10 +217,13 @@ export class VolumeMover {
     return (await Promise.all(planned.map(transfer))).every(Boolean);
   }
 
-  /** Throws a PermanentError if a volume was deleted or something else changed its directory. */
+  /** Throws a PermanentError if a volume was deleted, or if something else holds it or has changed its directory. */
   #volumes(): Promise<readonly PersistentVolume[]> {
     const read = async ({ name, sourceDirectory, targetDirectory }: MovingVolume): Promise<PersistentVolume> => {
       const volume = await undefinedIfNotFound(this.#client.get(volumeResource, { name }));
+      const holder = volume && volumeHolderOf(volume);
+      if (holder !== undefined && !isHeldBy({ holder }, this.#holder))
+        throw new PermanentError(`the volume ${name} ${describeHolder(holder)}`);
       if (volume !== undefined && [sourceDirectory, targetDirectory].includes(localDirectoryOf(volume))) return volume;
       throw new PermanentError(`the volume ${name} was deleted, restored or failed over during the move`);
     };
@@ -249,35 +258,38 @@ export class VolumeMover {
     return undefined;
   }
 
-  #place(volume: PersistentVolume, location: LocalVolumeLocation): Promise<PersistentVolume> {
-    return switchVolumeDirectory(this.#client, volume, location, this.#move.metadata.uid);
+  #locationsOf({ sourceDirectory, targetDirectory }: MovingVolume): readonly [source: string, target: string] {
+    return [
+      `${this.#move.spec.sourceNodeName}/${sourceDirectory}`,
+      `${this.#status.targetNodeName}/${targetDirectory}`,
+    ];
   }
 
-  /**
-   * Sets the final location of a volume that this move holds, and unblocks its pods. Returns the volume, if it exists.
-   */
-  async #release(
-    name: string,
-    targetDirectory: string,
-    location: LocalVolumeLocation,
-  ): Promise<PersistentVolume | undefined> {
-    const volume = await undefinedIfNotFound(this.#client.get(volumeResource, { name }));
+  /** Unblocks the pods of a volume that this move holds. Returns the volume, if it exists. */
+  async #release(moving: MovingVolume, { isUndone }: { readonly isUndone: boolean }) {
+    const volume = await undefinedIfNotFound(this.#client.get(volumeResource, { name: moving.name }));
     if (volume === undefined) return undefined;
-    const holder = volume.metadata.annotations?.[localVolumeAnnotations.moving];
-    if (holder === failoverMark) return volume;
-    const isHeld = localDirectoryOf(volume) === targetDirectory && holder;
-    if (!isHeld && !isVolumeAt(volume, location)) return volume;
-    return this.#place(volume, { ...location, annotations: { [localVolumeAnnotations.moving]: null } });
+    const [to, from] = this.#locationsOf(moving);
+    const undo = { from, to, nowMs: this.#caller.world.clock.now() };
+    const released = await changeVolume(this.#client, volume, (record) => {
+      const isBack = isUndone && isHeldBy(record, this.#holder);
+      return releaseVolume(isBack ? commitVolume(record, this.#holder, undo) : record, this.#holder);
+    });
+    const { holder, current } = volumeRecordOf(released);
+    if (holder === undefined && current === (isUndone ? to : from))
+      await wakePods(this.#client, released, this.#move.metadata.uid);
+    return released;
   }
 
   /**
    * Never deletes a directory that the volume currently uses, regardless of the move's status. Also skips a node that
    * is not ready, which reports the directory as unknown when it returns.
    */
-  async #removeDirectory(volumeName: string, nodeName: string, directory: string): Promise<void> {
+  async #removeDirectory(volumeName: string, nodeName: string, directory: string, { ifNeverMounted = false } = {}) {
     const volume = await undefinedIfNotFound(this.#client.get(volumeResource, { name: volumeName }));
     if (volume !== undefined && isVolumeAt(volume, { nodeName, directory })) return;
     if (!isNodeReady(await undefinedIfNotFound(this.#client.get(nodeResource, { name: nodeName })))) return;
-    await removeVolumeFromNode(this.#caller, { nodeName, kind: "localVolumes", directory });
+    const remove = ifNeverMounted ? discardUnusedDirectory : removeVolumeFromNode;
+    await remove(this.#caller, { nodeName, kind: "localVolumes", directory });
   }
 }

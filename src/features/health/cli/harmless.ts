@@ -50,7 +50,7 @@ export const harmlessAnnotations = wordsOf(`
   kubun.dev/pod-network kubun.dev/pod-paths kubun.dev/renew-at kubun.dev/replace-before-eviction
   kubun.dev/replicas-before-stop kubun.dev/retained-images kubun.dev/route-errors kubun.dev/self-cordoned
   kubun.dev/server-paths kubun.dev/suspended-by-restore kubun.dev/virtual-ip local.kubun.dev/active-move
-  local.kubun.dev/directory local.kubun.dev/first-used-at meta.helm.sh/release-name
+  local.kubun.dev/directory local.kubun.dev/first-used-at local.kubun.dev/history meta.helm.sh/release-name
   pv.kubernetes.io/bind-completed pv.kubernetes.io/bound-by-controller pv.kubernetes.io/provisioned-by
   storageclass.kubernetes.io/is-default-class volume.kubernetes.io/selected-node
   volume.kubernetes.io/storage-provisioner

@@ -1,12 +1,11 @@
 /** Finds the volumes and pods of a VolumeReplication. Pure. */
 import {
-  failoverMark,
+  volumeHolderOf,
   isLocalVolumeUsed,
   isMountOnlyPod,
   isReplicatedDirectory,
   isVolumeMoveFinished,
   localDirectoryOf,
-  localVolumeAnnotations,
   localVolumeNodeOf,
   type LocalVolumeInventory,
   storageBytes,
@@ -29,12 +28,12 @@ export interface ReplicationGroup {
   readonly isMoving: boolean;
 }
 
-export const movingMarkOf = ({ metadata }: PersistentVolume): string | undefined =>
-  metadata.annotations?.[localVolumeAnnotations.moving];
-
 /** Returns where the volume's files are. A move changes the PersistentVolume before it has copied the last writes. */
 export function sourceOf(volume: PersistentVolume, moves: readonly VolumeMove[]) {
-  const move = moves.find((each) => each.metadata.name === movingMarkOf(volume) && !isVolumeMoveFinished(each));
+  const holder = volumeHolderOf(volume);
+  const move = moves.find(
+    (each) => holder?.kind === "move" && each.metadata.name === holder.name && !isVolumeMoveFinished(each),
+  );
   const moving = move?.status?.volumes?.find(({ name }) => name === volume.metadata.name);
   return moving
     ? { nodeName: move!.spec.sourceNodeName, directory: moving.sourceDirectory }
@@ -61,7 +60,7 @@ export function replicationGroupOf(
   return {
     members,
     pods: of.pods.filter((pod) => members.some(({ volume }) => usesVolume(pod, volume))),
-    isMoving: members.some(({ volume }) => ![undefined, failoverMark].includes(movingMarkOf(volume))),
+    isMoving: members.some(({ volume }) => ![undefined, "failover"].includes(volumeHolderOf(volume)?.kind)),
   };
 }
 

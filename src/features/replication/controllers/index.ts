@@ -1,7 +1,7 @@
 /** Keeps one VolumeReplication for each namespace and node that has replicated volumes. */
 import { resourceReferences } from "#api/client/index.ts";
 import {
-  failoverMark,
+  volumeHolderOf,
   formatTime,
   isReplicatedClass,
   isReplicatedVolume,
@@ -28,7 +28,7 @@ import {
   volumeReplications,
   type VolumeReplicationStatus,
 } from "../api/index.ts";
-import { movingMarkOf, type ReplicationGroup, replicationGroupOf, sourceOf } from "./group.ts";
+import { type ReplicationGroup, replicationGroupOf, sourceOf } from "./group.ts";
 import { lostDirectoriesOf } from "../api/lost-files.ts";
 import { keepNewerCopies } from "./newer-copies.ts";
 import { constraintsAnnotationOf } from "./placement.ts";
@@ -178,7 +178,9 @@ const volumeReplicationController: ControllerDescriptor = {
         const spec = parseReplicationName(name);
         const replication = replications.get(name);
         const group = groupOf(spec);
-        const blocked = group.members.map(({ volume }) => volume).filter((each) => movingMarkOf(each) === failoverMark);
+        const blocked = group.members
+          .map(({ volume }) => volume)
+          .filter((each) => volumeHolderOf(each)?.kind === "failover");
         if (replication?.status?.promotion || blocked.length > 0) {
           await Promoter.resume(context, name, blocked);
           return { requeueAfterMs: 1_000 };

@@ -2,10 +2,10 @@
  * Keeps the standby's copy of a volume that was given other files, such as from a backup, while its own were lost. That
  * copy may be the only one with the latest writes, and the standby would delete it as unused.
  */
-import { resourceReferences } from "#api/client/index.ts";
+import { changeVolume } from "#api/client/index.ts";
 import {
   formerDirectoriesOf,
-  formerDirectoryAnnotationsOf,
+  keepCopy,
   newVolumeDirectoryName,
   storageBytes,
   supportsReplicatedVolumes,
@@ -84,10 +84,7 @@ async function setNewerCopiesAside(
       capacityBytes: storageBytes(volume.spec.capacity),
     };
     await callKubelet(context, standby, standbyRoutes.promote, { name, volumes: [promoted] });
-    const { resourceVersion } = volume.metadata;
-    const patch = {
-      metadata: { resourceVersion, annotations: formerDirectoryAnnotationsOf(volume, "newerFiles", id) },
-    };
-    await context.client.patch(resourceReferences.persistentVolumes, volume.metadata, patch, { type: "merge" });
+    const kept = { location: id, mayBeNewer: true, cause: "found", dataTime: copy!.copyTime } as const;
+    await changeVolume(context.client, volume, (record) => keepCopy(record, kept));
   }
 }

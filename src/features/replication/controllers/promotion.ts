@@ -3,26 +3,24 @@
  *
  * ```
  * block the volumes ─► mark their pods for deletion ─► check the fence ─► create the new directories ─► commit
- *                                                  ─► report the rewind ─► switch the volumes ─► remove the pods
+ *                                                  ─► switch the volumes ─► remove the pods ─► report the rewind
  * ```
  *
  * A primary that lifts its fence first withdraws its mark and then reads the pods. This code first marks the pods and
  * then reads the mark. At least one of them therefore sees the other's write, and the pods never run on both nodes.
  */
-import { resourceReferences, switchVolumeDirectory, undefinedIfNotFound } from "#api/client/index.ts";
+import { changeVolume, resourceReferences, switchVolumes, undefinedIfNotFound, wakePods } from "#api/client/index.ts";
 import {
-  failoverMark,
   formatTime,
-  formerDirectoryAnnotationsOf,
+  holdVolume,
   isFenceable,
-  isVolumeAt,
-  localDirectoryOf,
-  localVolumeAnnotations,
   localVolumeInventories,
-  localVolumeNodeOf,
+  releaseVolume,
   singleWriterVolumesOf,
   usesVolume,
+  VolumeConflictError,
   type VolumeLookup,
+  volumeRecordOf,
 } from "#api/index.ts";
 import { callKubelet } from "#api/kubelet/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
@@ -31,10 +29,9 @@ import {
   deleteObject,
   evictPod,
   type HeartbeatTracker,
-  removeVolumeFromNode,
+  discardUnusedDirectory,
 } from "#control/controllers/public.ts";
 import { raceTimeout } from "#lib/base/index.ts";
-import { recordRewind } from "#features/backup/api/record-rewind.ts";
 import {
   type Promotion,
   standbyRoutes,
@@ -43,12 +40,13 @@ import {
   type VolumeReplicationStatus,
 } from "../api/index.ts";
 import { describeFailure } from "./cycles.ts";
-import { fencedDirectoriesOf, movingMarkOf } from "./group.ts";
+import { fencedDirectoriesOf } from "./group.ts";
 import { fenceExpiryOf } from "./plan.ts";
 
 const { nodes: nodeResource, persistentVolumes: volumeResource, pods: podResource } = resourceReferences;
 
 const discardMsMax = 5_000;
+const holder = { kind: "failover" } as const;
 
 export interface PromoterContext extends Pick<ControllerContext, "world" | "client"> {
   readonly heartbeats: HeartbeatTracker;
@@ -69,7 +67,14 @@ export class Promoter {
   static async resume(context: PromoterContext, name: string, blocked: readonly PersistentVolume[]): Promise<void> {
     const replication = await undefinedIfNotFound(context.client.get(volumeReplications, { name }));
     if (replication?.status?.promotion) return new Promoter(context, replication).#run();
-    for (const volume of blocked) await setBlocked(context, volume, false);
+    const { client, world } = context;
+    const unblock = async (volume: PersistentVolume) =>
+      wakePods(
+        client,
+        await changeVolume(client, volume, (record) => releaseVolume(record, holder)),
+        world.random.uuid(),
+      );
+    await Promise.all(blocked.map(unblock));
   }
 
   get #promotion(): Promotion {
@@ -110,21 +115,23 @@ export class Promoter {
     const { client, world } = this.#context;
     const { name } = this.#replication.metadata;
     const { nodeName } = this.#replication.spec;
+    const holds = (await this.#volumes()).map(({ volume, from }) =>
+      changeVolume(client, volume, (record) => holdVolume(record, holder, from)),
+    );
     const volumes: PersistentVolume[] = [];
-    for (const planned of this.#promotion.volumes) {
-      const volume = await undefinedIfNotFound(client.get(volumeResource, { name: planned.name }));
-      if (volume === undefined) continue;
-      const isMoving = ![undefined, failoverMark].includes(movingMarkOf(volume));
-      if (isMoving || !isVolumeAt(volume, { nodeName, directory: planned.sourceDirectory }))
-        return `${planned.name} is being moved or was restored`;
-      volumes.push(await setBlocked(this.#context, volume, true));
+    for (const result of await Promise.allSettled(holds)) {
+      if (result.status === "fulfilled") volumes.push(result.value);
+      else if (result.reason instanceof VolumeConflictError) return result.reason.message;
+      else throw result.reason;
     }
 
     // A pod that is missing from this list will see the blocked volumes, and will not mount them.
     const pods = await this.#podsOnPrimary(volumes);
     const message = `The pod's volumes fail over from node ${nodeName} to ${this.#standby}`;
-    for (const pod of pods.filter(({ metadata }) => !metadata.deletionTimestamp))
-      await evictPod(client, pod, { reason: "VolumeFailover", message, nowMs: world.clock.now() });
+    const disruption = { reason: "VolumeFailover", message, nowMs: world.clock.now() };
+    // The namespace's quota or policies can refuse the pod's condition, which only explains the deletion.
+    const evict = (pod: Pod) => evictPod(client, pod, disruption).catch(() => deleteObject(client, podResource, pod));
+    await Promise.all(pods.filter(({ metadata }) => !metadata.deletionTimestamp).map(evict));
     const isFenced = await this.#hasFenceExpired(pods);
     if (!isFenced && !this.#promotion.manual) return `${nodeName} has returned or has lifted its fence`;
 
@@ -151,37 +158,45 @@ export class Promoter {
     const { client, world, storage } = this.#context;
     const { spec, status } = this.#replication;
     const { manual: isManual, fenced: isFenced } = this.#promotion;
-    const switched: PersistentVolume[] = [];
-    for (const { name, sourceDirectory, targetDirectory } of this.#promotion.volumes) {
-      const volume = await undefinedIfNotFound(client.get(volumeResource, { name }));
-      if (volume === undefined) continue;
-      switched.push(volume);
-      if (!isVolumeAt(volume, { nodeName: spec.nodeName, directory: sourceDirectory })) continue;
-      const time = formatTime(world.clock.now());
-      await recordRewind(client, volume, {
-        time,
-        cause: isManual ? "restore" : "failover",
-        backupTime: status!.copyTime,
-      });
-      const annotations = {
-        [localVolumeAnnotations.moving]: null,
-        ...formerDirectoryAnnotationsOf(volume, "newerFiles"),
-      };
-      const target = { nodeName: this.#standby, directory: targetDirectory, annotations };
-      await switchVolumeDirectory(client, volume, target, targetDirectory);
-    }
-
-    for (const pod of await this.#podsOnPrimary(switched)) {
-      const hasStopped = isFenced && singleWriterVolumesOf(pod, storage).every(isFenceable);
-      await deleteObject(client, podResource, pod, hasStopped ? { gracePeriodSeconds: 0 } : {});
-    }
+    const nowMs = world.clock.now();
+    const kept = {
+      mayBeNewer: true,
+      cause: isManual ? "restore" : "failover",
+      dataTime: formatTime(nowMs),
+      rewoundTo: status!.copyTime,
+      isUnreported: true,
+    } as const;
+    // Once a volume was released, something else may have taken it.
+    const switches = (await this.#volumes()).filter(({ volume, from, to }) => {
+      const record = volumeRecordOf(volume);
+      return (
+        [from, to].includes(record.current) && [undefined, holder.kind].some((kind) => kind === record.holder?.kind)
+      );
+    });
+    const isLost = (pod: Pod) => isFenced === true && singleWriterVolumesOf(pod, storage).every(isFenceable);
+    await switchVolumes(
+      client,
+      holder,
+      switches.map((each) => ({ ...each, nowMs, kept })),
+      isLost,
+    );
     world.log.warn("replicated volumes failed over", { ...spec, standby: this.#standby, copyTime: status!.copyTime });
+  }
+
+  /** Returns the volumes that still exist. */
+  async #volumes() {
+    const read = async ({ name, sourceDirectory, targetDirectory }: Promotion["volumes"][number]) => {
+      const volume = await undefinedIfNotFound(this.#context.client.get(volumeResource, { name }));
+      const from = `${this.#replication.spec.nodeName}/${sourceDirectory}`;
+      return volume ? [{ volume, from, to: `${this.#standby}/${targetDirectory}` }] : [];
+    };
+    return (await Promise.all(this.#promotion.volumes.map(read))).flat();
   }
 
   /** No pod has seen these directories. If one remains, its node reports it as unknown. */
   async #discardDirectories(volumes: Promotion["volumes"]): Promise<void> {
     const remove = ({ targetDirectory: directory }: Promotion["volumes"][number]) =>
-      removeVolumeFromNode(this.#context, { nodeName: this.#standby, kind: "localVolumes", directory });
+      discardUnusedDirectory(this.#context, { nodeName: this.#standby, kind: "localVolumes", directory });
     const result = Promise.allSettled(volumes.map(remove));
     await raceTimeout(this.#context.world.clock, discardMsMax, { result, late: undefined });
   }
@@ -197,10 +212,4 @@ export class Promoter {
     const next = { ...this.#replication, status: { ...this.#replication.status!, ...change } };
     this.#replication = await this.#context.client.update(volumeReplications, next, { subresource: "status" });
   }
-}
-
-function setBlocked({ client, world }: PromoterContext, volume: PersistentVolume, isBlocked: boolean) {
-  const annotations = { [localVolumeAnnotations.moving]: isBlocked ? failoverMark : null };
-  const location = { nodeName: localVolumeNodeOf(volume), directory: localDirectoryOf(volume), annotations };
-  return switchVolumeDirectory(client, volume, location, world.random.uuid());
 }

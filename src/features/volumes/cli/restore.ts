@@ -1,7 +1,16 @@
 /** `agent volume restore`: replaces a claim's files. The current directory is set aside. */
-import { type Client, undefinedIfNotFound, resourceReferences, switchVolumeDirectory } from "#api/client/index.ts";
+import {
+  type Client,
+  describeReplacedFiles,
+  undefinedIfNotFound,
+  resourceReferences,
+  switchVolumes,
+} from "#api/client/index.ts";
 import {
   controllerOf,
+  describeHolder,
+  isHeldBy,
+  volumeRecordOf,
   formatTime,
   formerDirectoriesOf,
   isConditionTrue,
@@ -20,7 +29,6 @@ import { describeSetAside, localVolumeOf, parseClaimName } from "#cli/commands/i
 import { awaitStoppedPods, checkNodeIsReady, openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, type Plan, UsageError } from "#cli/index.ts";
 import { backupRules, savedPathAnnotation } from "#features/backup/api/index.ts";
-import { recordRewind } from "#features/backup/api/record-rewind.ts";
 import { planSourceRestore } from "#features/backup/cli/restore/claim-or-path.ts";
 import { newClaim } from "#features/backup/cli/restore/new-claim.ts";
 import { backupSourceIdOf } from "#features/backup/cli/volume/rules.ts";
@@ -65,6 +73,10 @@ const {
   pods: podResource,
 } = resourceReferences;
 const merge = { type: "merge" } as const;
+/** No Restore can have this name. If the command is killed, the leader finishes the switch. */
+const holder = { kind: "restore", name: "" } as const;
+
+type NewLocation = LocalVolumeLocation & { readonly annotations: Readonly<Record<string, string | null>> };
 
 async function planRestore(io: Io, argument: string, options: Options): Promise<Plan> {
   if ([options.backup, options.directory, options.standby, options.empty].filter(Boolean).length > 1) {
@@ -86,7 +98,7 @@ async function planRestore(io: Io, argument: string, options: Options): Promise<
   const surveyed = await readVolumeOverview(client);
   const claim = await undefinedIfNotFound(client.get(claimResource, { namespace, name: claimName }));
   const volume = claim && (await localVolumeOf(client, claim));
-  // An interrupted run may have switched the volume already, without restarting its pods.
+  // The user keeps the current files in a conflict, or repeats an interrupted run.
   const isSwitched =
     volume !== undefined && options.directory === `${localVolumeNodeOf(volume)}/${localDirectoryOf(volume)}`;
   const dir =
@@ -113,8 +125,9 @@ async function planRestore(io: Io, argument: string, options: Options): Promise<
     nodeName: oldNode,
     directory: oldDirectory,
   } = surveyed.volumes.find((each) => each.volume.metadata.uid === volume.metadata.uid)!;
-  if (volume.metadata.annotations?.[localVolumeAnnotations.moving])
-    throw new UsageError("the volume is being moved; wait until the move finishes");
+  const record = volumeRecordOf(volume);
+  if (record.holder !== undefined && record.holder.kind !== "conflict" && !isHeldBy(record, holder))
+    throw new UsageError(`the volume ${describeHolder(record.holder)}; wait until that has finished`);
   const directory = isSwitched ? { nodeName: oldNode, name: oldDirectory } : dir;
   const location = directory ? locationOfDirectory(directory) : await emptyLocation(client, volume, options.node);
   const podsToReplace = async () =>
@@ -130,21 +143,17 @@ async function planRestore(io: Io, argument: string, options: Options): Promise<
 
   const data = { namespace, claim: claimName, node: location.nodeName, directory: location.directory };
   const text = isSwitched
-    ? `The claim ${claimName} has these files already. Its pods will be restarted.\n`
+    ? `The claim ${claimName} has these files already. Its pods will be restarted.${record.holder?.kind === "conflict" ? " The newer files will be kept, but not used." : ""}\n`
     : `The pods of the claim ${claimName} will restart with ${options.directory ?? "an empty volume"}. Any current files will be set aside.\n`;
   return {
     interaction: state === "Present" ? "confirm" : "quiet",
     describe: () => ({ text, data }),
     async apply(print) {
-      const rewind = { time: formatTime(Date.now()), cause: "restore", backupTime: undefined } as const;
-      if (!isSwitched) await recordRewind(client, volume, rewind, options.directory);
-      await switchVolumeDirectory(client, volume, location, location.directory);
-      const pods = await podsToReplace();
-      for (const { metadata } of pods) {
-        await undefinedIfNotFound(
-          client.delete(podResource, { namespace, name: metadata.name }, { preconditions: { uid: metadata.uid } }),
-        );
-      }
+      const nowMs = Date.now();
+      const kept = await describeReplacedFiles(client, volume, { nowMs });
+      const { nodeName, directory: name, annotations } = location;
+      const change = { volume, from: record.current, to: `${nodeName}/${name}`, nowMs, kept, annotations };
+      const pods = await switchVolumes(client, holder, [change], () => false);
       await awaitStoppedPods(io, client, (pod) => usesVolume(pod, volume), namespace);
 
       const outcome = directory ? `has the files of ${options.directory}` : `is empty, on ${location.nodeName}`;
@@ -182,7 +191,7 @@ async function planEmptyHostPath(client: Client, id: string): Promise<Plan | und
   };
 }
 
-const locationOfDirectory = ({ nodeName, name }: Pick<UnknownDirectory, "nodeName" | "name">): LocalVolumeLocation => ({
+const locationOfDirectory = ({ nodeName, name }: Pick<UnknownDirectory, "nodeName" | "name">): NewLocation => ({
   nodeName,
   directory: name,
   annotations: { [localVolumeAnnotations.used]: formatTime(Date.now()) },
@@ -193,7 +202,7 @@ async function emptyLocation(
   client: Client,
   volume: PersistentVolume,
   chosen: string | undefined,
-): Promise<LocalVolumeLocation> {
+): Promise<NewLocation> {
   const nodeName = chosen ?? localVolumeNodeOf(volume);
   const node = await undefinedIfNotFound(client.get(resourceReferences.nodes, { name: nodeName }));
   if (!isConditionTrue(node?.status?.conditions, "Ready")) {

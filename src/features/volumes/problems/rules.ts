@@ -7,6 +7,10 @@ import {
   isNodeReady,
   localVolumeAnnotations,
   localVolumeDriver,
+  rewindsOf,
+  unreportedRewindsOf,
+  volumeRecordOf,
+  isLocalVolume,
 } from "#api/index.ts";
 import {
   agentCommandFor,
@@ -17,7 +21,6 @@ import {
   type RuleContext,
 } from "#api/problems/index.ts";
 import { partialRestoreCommandIn } from "#features/backup/api/index.ts";
-import { rewindsOf } from "#features/backup/api/rewinds.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
 import { hasStandbyCopy } from "#features/replication/api/volume-replication.ts";
 import type { VolumeFinding } from "./definitions.ts";
@@ -90,13 +93,24 @@ export function* localVolumeProblems(state: VolumeState, context: RuleContext): 
 }
 
 /** Reports each rewind until a user acknowledges it. For claims, this needs only what a namespace's users can read. */
-export function* rewindProblems({ persistentVolumeClaims = [], restores = [] }: BackupState): Iterable<VolumeFinding> {
+export function* rewindProblems(state: BackupState): Iterable<VolumeFinding> {
+  const { persistentVolumeClaims = [], persistentVolumes = [], restores = [] } = state;
+  const volumes = new Map(persistentVolumes.filter(isLocalVolume).map((each) => [each.metadata.name, each]));
   for (const each of persistentVolumeClaims) {
     const object = problemObjectOf("PersistentVolumeClaim", each.metadata);
-    for (const { time: since, cause, backupTime, directory } of rewindsOf(each)) {
+    const volume = volumes.get(each.spec?.volumeName ?? "");
+    const noted = rewindsOf(each);
+    const unreported = (volume ? unreportedRewindsOf(volumeRecordOf(volume)) : []).filter(
+      ({ directory }) => !noted.some((other) => other.directory === directory),
+    );
+    for (const rewind of [...noted, ...unreported]) {
+      const { time: since, cause, backupTime, directory } = rewind;
       const code = !backupTime ? "VolumeFilesReplaced" : cause === "failover" ? "VolumeFailedOver" : "VolumeRewound";
       const parameters = { claim: claimArgumentOf(object), directory, ...(backupTime && { backupTime }) };
-      yield { code, object, part: directory, since, parameters };
+      const detail = unreported.includes(rewind)
+        ? "The claim has not accepted the annotation yet. If that lasts, shorten its other annotations, or raise its namespace's share of the store."
+        : undefined;
+      yield { code, object, part: directory, since, parameters, detail };
     }
   }
   for (const { metadata, spec, status } of restores) {

@@ -15,24 +15,28 @@ export function serveLocalVolumes(router: KubeletRouter, volumes: LocalVolumes):
       const mayBeMissing = from.kind === "localVolumes" && used !== "true";
       return volumes.copy(kind, name, { from, sizeBytes, mayBeMissing });
     });
-    router.serve(kubeletRoutes.removeDirectory(kind), ({ name }) => volumes.remove(kind, name).then(() => true));
+    router.serve(kubeletRoutes.removeDirectory(kind), async ({ name, ifNeverMounted }) => {
+      await volumes.remove(kind, name, { ifNeverMounted: ifNeverMounted !== undefined });
+      return true;
+    });
   }
+  router.serve(kubeletRoutes.labelVolume, ({ name, ...fields }) => volumes.label(name, fields).then(() => true));
   router.serve(kubeletRoutes.receiveVolume, ({ name, sizeBytes, pass, node, ...source }) =>
-    volumes.receive(name, { from: { nodeName: node, ...source }, sizeBytes, pass }),
+    volumes.transfers.receive(name, { from: { nodeName: node, ...source }, sizeBytes, pass }),
   );
   router.serve(kubeletRoutes.allowVolumeReader, async ({ name, node }) => {
     await volumes.check(name);
-    return volumes.allowReader(name, node);
+    return volumes.transfers.allowReader(name, node);
   });
 }
 
 /** Any node may call, but only the volume's destination node is served. API servers can read everything anyway. */
 export async function sendVolumeContent(volumes: LocalVolumes, directory: string, request: Request, { peer }: Caller) {
   const nodeName = nodeNameOf(peer);
-  if (peer?.type !== "apiServer" && (nodeName === undefined || !volumes.mayRead(directory, nodeName))) {
+  if (peer?.type !== "apiServer" && (nodeName === undefined || !volumes.transfers.mayRead(directory, nodeName))) {
     throw new RequestError(403, "Forbidden: the volume is not being moved to this client");
   }
   if (!(Number(request.headers.get("Content-Length")) <= requestBytesMax))
     throw new RequestError(400, "the request is too long");
-  return new Response(volumes.send(directory, await request.bytes(), request.signal));
+  return new Response(volumes.transfers.send(directory, await request.bytes(), request.signal));
 }

@@ -44,21 +44,23 @@ export const siblingPath = (path: string, what: "partial" | "records" | "removed
 export const isStaleVolumeDirectory = (name: string): boolean =>
   /^\..+\.(partial|records|records\.open|removed|identity\.\d+)$/.test(name);
 
-export type VolumeMetadata = Pick<LocalDirectory, "claim" | "capacityBytes" | "setAsideFrom" | "copyTime">;
+export type VolumeMetadata = Omit<LocalDirectory, "kind" | "name" | "fenced">;
 
+const text = v.exactOptional(v.string());
 const volumeMetadataSchema = v.object({
-  claim: v.string(),
-  capacityBytes: v.pipe(v.number(), v.safeInteger()),
-  setAsideFrom: v.optional(v.string()),
-  copyTime: v.optional(v.string()),
+  claim: text,
+  capacityBytes: v.exactOptional(v.pipe(v.number(), v.safeInteger())),
+  setAsideFrom: text,
+  copyTime: text,
+  deletedAt: text,
+  volumeUid: text,
+  epoch: text,
+  supersededAt: text,
+  supersededBy: text,
 });
 
-export const volumeMetadataBytesMax = 1024;
+export const volumeMetadataBytesMax = 2048;
 
 /** Returns an empty label if the file is missing or corrupt. */
-export function parseVolumeMetadata(bytes: Uint8Array | undefined): VolumeMetadata {
-  const label = tryDecodeJson(volumeMetadataSchema, bytes);
-  if (label === undefined) return {};
-  const { claim, capacityBytes, setAsideFrom, copyTime } = label;
-  return { claim, capacityBytes, setAsideFrom, copyTime };
-}
+export const parseVolumeMetadata = (bytes: Uint8Array | undefined): VolumeMetadata =>
+  tryDecodeJson(volumeMetadataSchema, bytes) ?? {};

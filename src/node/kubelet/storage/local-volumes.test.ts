@@ -220,7 +220,7 @@ test("a move into the pool ends before it takes the space of the volumes in use"
   const { volumes, host, world } = start([], { pool, reachPeer: async () => ({}) as never });
   host.storage.receiveLocal = (_, signal) => untilAborted(Promise.withResolvers<void>().promise, signal);
   const from = { nodeName: "n2", address: "192.0.2.2", port: 10250, directory: "data" };
-  const outcome = volumes.receive("replicated.data", { from, sizeBytes: 0, pass: 1 }).catch(String);
+  const outcome = volumes.transfers.receive("replicated.data", { from, sizeBytes: 0, pass: 1 }).catch(String);
   await world.advance(60_000);
   expect(await outcome).toContain("the pool is full");
 });
@@ -233,14 +233,14 @@ test("a volume exists only if its directory has files", async () => {
 
 test("only a volume move's destination node may read the volume, and only for a minute", async () => {
   const { world, volumes } = start([userWith()]);
-  expect(await volumes.allowReader("data", "n2")).toEqual({ isInUse: true });
-  expect([volumes.mayRead("data", "n2"), volumes.mayRead("data", "n3"), volumes.mayRead("other", "n2")]).toEqual([
-    true,
-    false,
-    false,
-  ]);
+  expect(await volumes.transfers.allowReader("data", "n2")).toEqual({ isInUse: true });
+  expect([
+    volumes.transfers.mayRead("data", "n2"),
+    volumes.transfers.mayRead("data", "n3"),
+    volumes.transfers.mayRead("other", "n2"),
+  ]).toEqual([true, false, false]);
   await world.advance(61_000);
-  expect(volumes.mayRead("data", "n2")).toBe(false);
+  expect(volumes.transfers.mayRead("data", "n2")).toBe(false);
 });
 
 test.each(["..", "../pods", "a/b", ".a.partial", ""])("%p is not a valid volume handle", async (handle) => {
@@ -251,10 +251,10 @@ const { signal } = new AbortController();
 
 test("read access to a volume lasts a full minute, regardless of other volume moves", async () => {
   const { world, volumes } = start();
-  expect(await volumes.allowReader("data", "n2")).toEqual({ isInUse: false });
+  expect(await volumes.transfers.allowReader("data", "n2")).toEqual({ isInUse: false });
   await world.advance(60_000);
-  await volumes.allowReader("other", "n3");
-  expect(volumes.mayRead("data", "n2")).toBe(true);
+  await volumes.transfers.allowReader("other", "n3");
+  expect(volumes.transfers.mayRead("data", "n2")).toBe(true);
 });
 
 test("deleting a volume removes only its directory, and publishes the volume inventory", async () => {
@@ -311,7 +311,7 @@ describe("setting up a volume", () => {
     const spec = { claimRef: { name: "files" }, capacity: { storage: "2Ki" } };
     await ready.expand!({ metadata: liveMeta(), spec }, { isWithdrawn: false });
     expect(write.mock.calls.map(([, text]) => text)).toEqual(
-      [0, 2048].map((bytes) => `{"claim":"shop/files","capacityBytes":${bytes}}`),
+      [0, 2048].map((bytes) => `{"claim":"shop/files","capacityBytes":${bytes},"volumeUid":"uid-data"}`),
     );
     expect(reported).toEqual([]);
   });
@@ -352,17 +352,19 @@ test("a restored directory keeps the label that it was created with", async () =
 
 test("a transferred volume's directory appears only after the final sync pass", async () => {
   const transfer = { from: { nodeName: "n2", address: "192.0.2.2", port: 1, directory: "old" }, sizeBytes: 1, pass: 1 };
-  await expect(start().volumes.receive("data", transfer)).rejects.toThrow("cannot fetch volumes from other nodes");
+  await expect(start().volumes.transfers.receive("data", transfer)).rejects.toThrow(
+    "cannot fetch volumes from other nodes",
+  );
   const { host, volumes, inventory } = start([], {
     reachPeer: async (from) => ({ from, tls: { ca: "", cert: "", key: "" } }),
   });
-  expect([await volumes.receive("data", transfer), [...host.directories]]).toEqual([true, []]);
-  await volumes.receive("data", { ...transfer, pass: "last" });
+  expect([await volumes.transfers.receive("data", transfer), [...host.directories]]).toEqual([true, []]);
+  await volumes.transfers.receive("data", { ...transfer, pass: "last" });
   expect([...host.directories]).toEqual(["/kubelet/volumes/data"]);
   expect(inventory.publish).toHaveBeenCalledTimes(2);
 
   const send = spyOn(host.storage, "sendLocal");
-  volumes.send("data", new Uint8Array(), signal);
+  volumes.transfers.send("data", new Uint8Array(), signal);
   expect(send).toHaveBeenCalledWith("/kubelet/volumes/data", new Uint8Array(), signal);
 });
 

@@ -1,28 +1,14 @@
 /**
- * Volumes of the built-in storage class, and their snapshots. A new volume's directory is created when its first pod
- * starts, and is never recreated. Controllers request copies, transfers and deletions through the kubelet API.
+ * The directories of local volumes and their snapshots. Controllers request copies, fills and deletions through the
+ * kubelet API.
  */
 import { dirname } from "node:path/posix";
-import {
-  isLocalVolume,
-  isLocalVolumeUsed,
-  isMountOnlyPod,
-  isReplicatedDirectory,
-  localDirectoryOf,
-  type LocalStorageKind,
-  localVolumeAnnotations,
-  localVolumeNodeOf,
-  mountRestrictionsOf,
-  storageBytes,
-  type VolumeCopyRequest,
-  type VolumeTransferRequest,
-} from "#api/index.ts";
-import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
-import { parseDuration, repeat, Semaphore, untilAborted, type World } from "#lib/base/index.ts";
+import { isReplicatedDirectory, type LocalStorageKind, type VolumeCopyRequest } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { repeat, untilAborted, type World } from "#lib/base/index.ts";
 import { podsDirectoryOf, temporaryMountsDirectoryOf } from "../base.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
-import { DirectoryUsage } from "./directory-usage.ts";
 import type { PodFreezeTracker } from "./freezes.ts";
 import type { VolumePathGuard } from "./identity/path-guard.ts";
 import type { VolumeInventory } from "./inventory.ts";
@@ -32,15 +18,18 @@ import {
   localParentsOf,
   localStorageKinds,
   localPathOf,
-  parseVolumeMetadata,
   siblingPath,
   type VolumeMetadata,
-  volumeMetadataBytesMax,
 } from "./local-directories.ts";
+import { LocalVolumeMounts } from "./local-volume-mounts.ts";
+import { copyAtOneInstant } from "./point-in-time-copy.ts";
 import type { PodStorage, VolumeConsumer } from "./pod-storage.ts";
 import type { LocalCopyPaths, LocalVolumeRestore, ResolvePeer, VolumeArchiveRequest } from "./storage-host.ts";
+import { VolumeLabels } from "./volume-labels.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
 import type { VolumePool } from "./volume-pool.ts";
+import { VolumeTransfers } from "./volume-transfers.ts";
+import { VolumeUsers } from "./volume-users.ts";
 
 export interface LocalVolumesOptions {
   readonly world: World;
@@ -73,31 +62,24 @@ export interface VolumeRestoreRequest extends Pick<LocalVolumeRestore, "inner" |
   readonly label?: VolumeMetadata | undefined;
 }
 
-const freezeMsDefault = 10_000;
-const freezeMsMax = 10 * 60_000;
-/**
- * How long another node's permission to read a volume lasts. The controller that moves the volume renews the permission
- * every few seconds.
- */
-const readerMs = 60_000;
 const poolCheckMs = 250;
-/** Names no pod, because the pod may belong to another tenant. */
-const unknownUsersMessage =
-  'a pod from before the kubelet\'s restart may still use the volume; try again later, or run "agent status"';
 
 export class LocalVolumes implements VolumePlugin {
+  readonly mounts: LocalVolumeMounts;
+  readonly transfers: VolumeTransfers;
   readonly #options: LocalVolumesOptions;
   readonly #copies: VolumeCopyTasks;
-  readonly #countingTurn = new Semaphore(1);
-  /** The one node that may fetch each volume, by directory name. */
-  readonly #readers = new Map<string, { readonly nodeName: string; readonly untilMs: number }>();
-  /** The paths of the volumes that are being imported or exported. */
-  readonly #locks = new Map<string, VolumeArchiveRequest["direction"]>();
+  readonly #labels: VolumeLabels;
+  readonly #users: VolumeUsers;
   #recovered: Promise<void> = Promise.resolve();
 
   constructor(options: LocalVolumesOptions) {
     this.#options = options;
-    this.#copies = new VolumeCopyTasks(options.world);
+    const copies = (this.#copies = new VolumeCopyTasks(options.world));
+    const labels = (this.#labels = new VolumeLabels(options));
+    const users = (this.#users = new VolumeUsers({ ...options, labels }));
+    this.mounts = new LocalVolumeMounts({ ...options, labels, users });
+    this.transfers = new VolumeTransfers({ ...options, copies, users, volumes: this });
   }
 
   /** Starts thawing pods and removing incomplete directories that a previous kubelet left behind. */
@@ -113,7 +95,7 @@ export class LocalVolumes implements VolumePlugin {
   }
 
   setUp(request: VolumeRequest): Promise<ReadyVolume> | undefined {
-    return request.persistent && isLocalVolume(request.persistent) ? this.#setUp(request) : undefined;
+    return this.mounts.setUp(request);
   }
 
   /**
@@ -132,31 +114,10 @@ export class LocalVolumes implements VolumePlugin {
       await this.#options.paths.check(to);
       await this.#copy([{ from: source, to, sizeBytes, mayBeMissing }], signal);
     };
-    return this.#published(await this.#copies.ask(to, { id: source, queue: "snapshots", sources: [source], run }));
-  }
-
-  /**
-   * Makes one pass of a transfer from another node. Returns false if the pass has not finished yet and the caller
-   * should poll again.
-   */
-  async receive(name: string, { from, sizeBytes, pass }: VolumeTransferRequest): Promise<boolean> {
-    const { host, reachPeer } = this.#options;
-    if (reachPeer === undefined) throw new Error("this node cannot fetch volumes from other nodes");
-    const to = this.pathOf("localVolumes", name);
-    const transfer = { to, sizeBytes, isLast: pass === "last" };
-    const run = async (signal: AbortSignal): Promise<void> => {
-      await this.#recovered;
-      await this.#openPoolFor(name);
-      await this.#options.paths.check(to);
-      const full = new AbortController();
-      using _guard = this.guardPool(name, full);
-      const until = AbortSignal.any([signal, full.signal]);
-      await host.storage.receiveLocal({ ...transfer, ...(await reachPeer(from)) }, until).catch((error: unknown) => {
-        full.signal.throwIfAborted();
-        throw error;
-      });
-    };
-    return this.#published(await this.#copies.ask(to, { id: `pass ${pass}`, queue: "moves", run }));
+    const isComplete = await this.#copies.ask(to, { id: source, queue: "snapshots", sources: [source], run });
+    // The controller acts on the inventory immediately.
+    if (isComplete) await this.#options.inventory.publish();
+    return isComplete;
   }
 
   /** Copies several directories as of one point in time. Freezes `writers` along with the pods that mount them. */
@@ -198,7 +159,7 @@ export class LocalVolumes implements VolumePlugin {
       if (parent === undefined) return;
       try {
         await write(`${parent}/${fill.inner}`, until);
-        if (label) await host.writeFile(siblingPath(path, "label"), JSON.stringify(label), 0o600);
+        if (label) await this.#labels.change(path, () => label);
         await host.storage.endFill(fill);
       } catch (error) {
         await host.storage.removeLeftovers([parent], []);
@@ -211,11 +172,10 @@ export class LocalVolumes implements VolumePlugin {
 
   /** Keeps pods from starting on a volume, and during an import also keeps copies from reading it. */
   lock({ path, direction }: VolumeArchiveRequest): Disposable {
-    this.#throwIfLocked(path);
+    this.#users.throwIfLocked(path);
     if (direction === "import" && this.#copies.isRead(path))
       throw new Error("a backup, snapshot or clone of the volume is being made; try again later");
-    this.#locks.set(path, direction);
-    return { [Symbol.dispose]: () => void this.#locks.delete(path) };
+    return this.#users.lock(path, direction);
   }
 
   /** Aborts a transfer of unknown size into the pool before it takes the space that the volumes in use need. */
@@ -230,24 +190,6 @@ export class LocalVolumes implements VolumePlugin {
     if (isReplicatedDirectory(name)) await this.#options.pool.open();
   }
 
-  #throwIfLocked(path: string): void {
-    if (this.#locks.has(path)) throw new Error(`an ${this.#locks.get(path)} of the volume is in progress`);
-  }
-
-  /**
-   * Lets another node fetch the volume for the next minute. The result reports whether a local pod still uses the
-   * volume. Rejects if that is not known, so that a move fails before it stops any pod.
-   */
-  async allowReader(name: string, nodeName: string): Promise<{ readonly isInUse: boolean }> {
-    const path = this.pathOf("localVolumes", name);
-    const isInUse =
-      (await this.#hasUntrackedUser(path)) || this.#options.usersOf(path).length > 0 || this.#locks.has(path);
-    const nowMs = this.#options.world.clock.monotonicMs();
-    for (const [directory, { untilMs }] of this.#readers) if (untilMs < nowMs) this.#readers.delete(directory);
-    this.#readers.set(name, { nodeName, untilMs: nowMs + readerMs });
-    return { isInUse };
-  }
-
   /** Rejects unless the volume's directory holds the data that its pods have written. */
   check(name: string): Promise<void> {
     return this.#options.paths.check(this.pathOf("localVolumes", name));
@@ -259,48 +201,53 @@ export class LocalVolumes implements VolumePlugin {
     return (await this.#options.host.list(this.pathOf("localVolumes", name))).length > 0;
   }
 
-  mayRead(name: string, nodeName: string): boolean {
-    const reader = this.#readers.get(name);
-    return reader?.nodeName === nodeName && this.#options.world.clock.monotonicMs() <= reader.untilMs;
+  /** Changes fields of a directory's label. An empty value removes its field. Rejects if the directory is missing. */
+  async label(name: string, fields: VolumeMetadata): Promise<void> {
+    const { host, inventory } = this.#options;
+    const path = this.pathOf("localVolumes", name);
+    await this.#openPoolFor(name);
+    await this.#labels.change(path, async (label) => {
+      if (!(await host.list(dirname(path))).includes(name)) throw new Error(`the directory ${name} does not exist`);
+      return Object.fromEntries(Object.entries({ ...label, ...fields }).filter(([, value]) => value !== ""));
+    });
+    await inventory.publish();
   }
 
-  /** Serves a transfer request from the node that is fetching the volume. */
-  send(name: string, request: Uint8Array, signal: AbortSignal): ReadableStream<Uint8Array> {
-    return this.#options.host.storage.sendLocal(this.pathOf("localVolumes", name), request, signal);
+  /** Removes a directory if its claim is still marked as deleted, and returns whether it was. Needs no API server to decide. */
+  freeDeleted(name: string): Promise<boolean> {
+    return this.#remove("localVolumes", name, ({ deletedAt }) => deletedAt !== undefined).finally(
+      () => void this.#options.inventory.refresh(),
+    );
   }
 
   /**
    * Removes a directory if it exists, after canceling any copy into it. Rejects while a pod or a copy is using the
    * directory.
+   *
+   * @param ifNeverMounted for an operation that is undone; a restored cluster does not know that it once succeeded
    */
-  async remove(kind: LocalStorageKind, name: string): Promise<void> {
-    const { host, usersOf, inventory } = this.#options;
+  async remove(kind: LocalStorageKind, name: string, { ifNeverMounted = false } = {}): Promise<void> {
+    await this.#remove(kind, name, ({ epoch }) => !ifNeverMounted || epoch === undefined);
+    await this.#options.inventory.publish();
+  }
+
+  async #remove(kind: LocalStorageKind, name: string, isWanted: (label: VolumeMetadata) => boolean): Promise<boolean> {
     const path = this.pathOf(kind, name);
-    if (kind === "localVolumes") await this.throwIfUsersAreUnknown(path);
-    const [user] = usersOf(path);
-    if (user !== undefined)
-      throw new Error(`the pod ${user.pod.metadata.namespace}/${user.pod.metadata.name} still uses ${name}`);
-    if (this.#copies.isRead(path)) throw new Error(`a snapshot or clone of ${name} is still being made`);
-    this.#throwIfLocked(path);
-    await this.#copies.cancel(path);
     await this.#openPoolFor(name);
-    await host.storage.removeLocal(path);
-    await inventory.publish();
+    if (!isWanted(await this.#labels.read(path))) return false;
+    if (kind === "localVolumes") await this.#users.throwIfUnknown(path);
+    this.#users.throwIfUsed(path);
+    if (this.#copies.isRead(path)) throw new Error(`a snapshot or clone of ${name} is still being made`);
+    await this.#copies.cancel(path);
+    return this.#labels.hold(path, async (label) => {
+      if (isWanted(label)) await this.#options.host.storage.removeLocal(path);
+      return isWanted(label);
+    });
   }
 
   /** Call this before deleting or replacing a volume's files, because `usersOf` is incomplete after a restart. */
-  async throwIfUsersAreUnknown(path: string): Promise<void> {
-    if (await this.#hasUntrackedUser(path)) throw new Error(unknownUsersMessage);
-  }
-
-  /** Reports whether a pod that is in the API uses the volume without `usersOf` showing it. Rejects if that is not known. */
-  async #hasUntrackedUser(path: string): Promise<boolean> {
-    const untracked = await this.#options.untrackedClaims();
-    if (untracked === undefined) throw new Error(unknownUsersMessage);
-    if (untracked.length === 0) return false;
-    const [claim] = await this.#claimsOf([path]);
-    // Without a label, the files may belong to any claim.
-    return claim === undefined ? (await this.#options.host.list(path)).length > 0 : untracked.includes(claim);
+  throwIfUsersAreUnknown(path: string): Promise<void> {
+    return this.#users.throwIfUnknown(path);
   }
 
   /** Thaws pods only if there are leftovers, because a pod is frozen only while an incomplete copy exists. */
@@ -316,62 +263,18 @@ export class LocalVolumes implements VolumePlugin {
       await host.storage.removeLeftovers(leftovers, await host.list(podsDirectoryOf(directory)));
   }
 
-  /** Publishes the inventory before reporting completion, because the controller acts on the inventory immediately. */
-  async #published(isComplete: boolean): Promise<boolean> {
-    if (isComplete) await this.#options.inventory.publish();
-    return isComplete;
-  }
-
   async #copy(
     directories: readonly LocalCopyPaths[],
     signal: AbortSignal,
     { writers = [], isSnapshotOnly }: { readonly writers?: readonly Pod[]; readonly isSnapshotOnly?: true } = {},
   ): Promise<void> {
-    const { host, events, freezes, usersOf, pendingUsersOf } = this.#options;
-    const pending = await untilAborted(
-      pendingUsersOf(await this.#claimsOf(directories.map(({ from }) => from))),
-      signal,
-    );
+    const { usersOf, pendingUsersOf } = this.#options;
+    const claims = await this.#labels.claimsOf(directories.map(({ from }) => from));
+    const pending = await untilAborted(pendingUsersOf(claims), signal);
     await this.#recovered;
     const resolved = await this.resolveSources(directories, { allowsImport: isSnapshotOnly });
     const mounting = [...resolved.flatMap(({ from }) => usersOf(from)), ...pending];
-    const others = writers.filter(({ metadata }) => !mounting.some(({ pod }) => pod.metadata.uid === metadata.uid));
-    const users = [
-      ...mounting.filter(({ pod, readOnly }) => !readOnly && !isMountOnlyPod(pod)),
-      ...others.map((pod): VolumeConsumer => ({ pod, claim: undefined, readOnly: false })),
-    ];
-    const podUids = [...new Set(users.map(({ pod }) => pod.metadata.uid))];
-    let endFreeze: (() => number) | undefined;
-    const onFreeze = (isFrozen: boolean): void => {
-      const frozenMs = endFreeze?.();
-      endFreeze = isFrozen ? freezes.begin(podUids) : undefined;
-      if (frozenMs === undefined || isSnapshotOnly) return;
-      for (const { pod, claim } of users) {
-        const what = claim ? `the claim ${claim.metadata.name}` : "a volume";
-        const message = `The pod was frozen for ${Math.round(frozenMs)} ms, for a copy of ${what}`;
-        events.pod(pod, "Normal", "Frozen", message);
-      }
-    };
-    try {
-      await host.storage.copyLocal(
-        {
-          directories: resolved,
-          writers: { podUids, freezeMsMax: freezeLimitOf(users) },
-          ...(isSnapshotOnly && { isSnapshotOnly }),
-        },
-        { signal, onFreeze },
-      );
-    } finally {
-      onFreeze(false);
-    }
-  }
-
-  /** Returns the claims that the directories were last mounted for, as `namespace/name`. */
-  async #claimsOf(paths: readonly string[]): Promise<readonly string[]> {
-    const { host, directory } = this.#options;
-    const volumes = paths.filter((path) => localParentsOf(directory, "localVolumes").includes(dirname(path)));
-    const labels = volumes.map((path) => host.readFile(siblingPath(path, "label"), volumeMetadataBytesMax));
-    return (await Promise.all(labels)).flatMap((label) => parseVolumeMetadata(label).claim ?? []);
+    await copyAtOneInstant(this.#options, { directories: resolved, mounting, writers, isSnapshotOnly }, signal);
   }
 
   /**
@@ -386,76 +289,13 @@ export class LocalVolumes implements VolumePlugin {
     const { paths } = this.#options;
     const resolved: T[] = [];
     for (const directory of directories) {
-      if (!allowsImport && this.#locks.get(directory.from) === "import") this.#throwIfLocked(directory.from);
+      if (!allowsImport) this.#users.throwIfLocked(directory.from, "import");
       await paths.check(directory.from);
       const { path: from, isResolved } = await paths.resolve(directory.from);
       await paths.distrust(from);
       resolved.push({ ...directory, from, isResolved });
     }
     return resolved;
-  }
-
-  async #setUp({ pod, persistent, readOnly }: VolumeRequest): Promise<ReadyVolume> {
-    const { world, host, events, nodeName, inventory } = this.#options;
-    const volume = persistent!;
-    const name = JSON.stringify(volume.metadata.name);
-    if (volume.spec.volumeMode === "Block") throw new Error("local volumes cannot have volumeMode Block");
-    const [restriction] = mountRestrictionsOf(volume.spec.mountOptions);
-    if (restriction) throw new Error(`local volumes do not support the mount option ${restriction}`);
-    if (volume.metadata.annotations?.[localVolumeAnnotations.moving]) throw new Error(`volume ${name} is being moved`);
-    const owner = localVolumeNodeOf(volume);
-    if (owner !== "" && owner !== nodeName) throw new Error(`volume ${name} is on node ${owner}`);
-    const path = this.pathOf("localVolumes", localDirectoryOf(volume));
-    if (!isMountOnlyPod(pod)) this.#throwIfLocked(path);
-    await this.#openPoolFor(localDirectoryOf(volume));
-    await this.#options.paths.admit(pod, path);
-    let sizeBytes = 0;
-    const prepare = async (latest: PersistentVolume) => {
-      sizeBytes = storageBytes(latest.spec.capacity);
-      const mayCreate = !isLocalVolumeUsed(latest) && !this.#options.isOffline?.();
-      const state = await host.storage.prepareLocal(path, { sizeBytes, mayCreate });
-      if (state === undefined) {
-        void inventory.refresh();
-        throw new Error(
-          `the files of volume ${name} are missing on this node (${path}); run "agent status" for next steps`,
-        );
-      }
-      await this.#label(path, pod, latest);
-      void inventory.refresh();
-      return state;
-    };
-    const { isNew, unlimited } = await prepare(volume);
-    if (isNew && unlimited !== undefined) {
-      events.pod(pod, "Normal", "VolumeSizeNotEnforced", `The size of volume ${name} is not enforced: ${unlimited}`);
-    }
-    const expand = async (latest: PersistentVolume) => {
-      await prepare(latest);
-    };
-    const directory = new DirectoryUsage({ world, host, path, turn: this.#countingTurn });
-    return {
-      path,
-      readOnly,
-      appliesFsGroup: true,
-      isInDataDirectory: true,
-      usage: () => directory.read(sizeBytes),
-      expand,
-    };
-  }
-
-  /** Ignores errors, such as a full disk, because the pod can start without the label. */
-  async #label(path: string, { metadata }: Pod, { spec }: PersistentVolume): Promise<void> {
-    const { host, world } = this.#options;
-    const label = {
-      claim: `${metadata.namespace}/${spec.claimRef!.name}`,
-      capacityBytes: storageBytes(spec.capacity),
-    };
-    const file = siblingPath(path, "label");
-    const text = JSON.stringify(label);
-    try {
-      if (new TextDecoder().decode(await host.readFile(file)) !== text) await host.writeFile(file, text, 0o600);
-    } catch (error) {
-      world.log.debug("failed to write a volume label", { path, error });
-    }
   }
 
   /** Returns a path on the file system of the volume directory `name`. It is removed at the next kubelet start. */
@@ -467,17 +307,4 @@ export class LocalVolumes implements VolumePlugin {
   pathOf(kind: LocalStorageKind, name: string): string {
     return localPathOf(this.#options.directory, kind, name);
   }
-}
-
-/**
- * Reads the freeze timeout from the claim's annotation, or from the pod's annotation if there is no claim. Throws if
- * the timeout is invalid or too long.
- */
-function freezeLimitOf(users: readonly VolumeConsumer[]): number {
-  const text = (users[0]?.claim ?? users[0]?.pod)?.metadata.annotations?.[localVolumeAnnotations.freezeTimeout];
-  const limitMs = text === undefined ? freezeMsDefault : parseDuration(text);
-  if (limitMs !== undefined && limitMs > 0 && limitMs <= freezeMsMax) return limitMs;
-  throw new Error(
-    `the annotation ${localVolumeAnnotations.freezeTimeout} must be a duration of at most 10m, such as 30s`,
-  );
 }

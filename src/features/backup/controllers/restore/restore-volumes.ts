@@ -8,19 +8,27 @@
  *
  * A volume's old directory is never modified.
  */
-import { undefinedIfNotFound, resourceReferences, switchVolumeDirectory } from "#api/client/index.ts";
 import {
+  describeReplacedFiles,
+  undefinedIfNotFound,
+  resourceReferences,
+  switchVolumes,
+  wakePods,
+} from "#api/client/index.ts";
+import {
+  describeHolder,
   formatTime,
+  isHeldBy,
+  type VolumeHolder,
+  volumeRecordOf,
   isLocalVolume,
   isNodeReady,
   isReplicatedClass,
   isReplicatedVolume,
-  isVolumeAt,
   localDirectoryOf,
   localVolumeAnnotations,
   localVolumeNodeOf,
   type Manifest,
-  mustRestartForVolume,
   newLocalVolume,
   newVolumeDirectoryName,
   storageBytes,
@@ -30,8 +38,8 @@ import {
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import {
   type ChooseNodeForVolumes,
-  deleteObject,
-  removeVolumeFromNode,
+  discardUnusedDirectory,
+  isOnLostNode,
   PermanentError,
 } from "#control/controllers/public.ts";
 import { claimOfVolume, hasChangedNamespace, restoredFromAnnotationOf } from "../../api/backup-sources.ts";
@@ -39,7 +47,6 @@ import { backupTimeOf, type LostFiles, partialRestoreCommandIn, type VolumeResto
 import type { Backup, BackedUpVolume } from "../../api/kinds/backup.ts";
 import type { Restore, RestoreStatus } from "../../api/kinds/restore.ts";
 import { backupJobRoutes } from "../../api/kubelet-routes.ts";
-import { recordRewind } from "../../api/record-rewind.ts";
 import { backupTimeoutOf, withDeadline, withSignals } from "../deadline.ts";
 import type { BackupContext } from "../engine.ts";
 import { BackupRepositories, runKubeletJob } from "../repositories.ts";
@@ -106,10 +113,7 @@ export class VolumeRestore {
     }
     const warnings = await this.#fill(planned, nodeName, directories);
 
-    const destinations = await this.#destinations();
-    for (const [index, destination] of destinations.entries())
-      await this.#switch(destination, nodeName, directories[index]!);
-    await this.#replacePods(destinations, nodeName, directories);
+    await this.#switch(await this.#destinations(), nodeName, directories);
     return {
       phase: "Succeeded",
       node: nodeName,
@@ -155,7 +159,7 @@ export class VolumeRestore {
     const inUse = new Set(destinations.map(({ volume }) => localDirectoryOf(volume)));
     const unused = directories.filter((each) => each.endsWith(`.${metadata.uid.slice(0, 8)}`) && !inUse.has(each));
     for (const directory of unused)
-      await removeVolumeFromNode(this.#context, { nodeName, kind: "localVolumes", directory });
+      await discardUnusedDirectory(this.#context, { nodeName, kind: "localVolumes", directory });
   }
 
   async #choose(chooseNode: ChooseNodeForVolumes, destinations: readonly Destination[], from: string): Promise<string> {
@@ -222,47 +226,45 @@ export class VolumeRestore {
     return ["backup", "restore", backupName, "-n", namespace, "--claim", name, "--as", destination];
   }
 
-  async #switch({ saved, volume, exists }: Destination, nodeName: string, directory: string): Promise<void> {
+  async #switch(destinations: readonly Destination[], nodeName: string, directories: readonly string[]): Promise<void> {
     const { client, world } = this.#context;
-    const time = formatTime(world.clock.now());
-    const restored = {
-      [localVolumeAnnotations.used]: time,
-      ...restoredFromAnnotationOf(volume, { backup: this.#backup, saved }),
-    };
-    if (exists) {
-      const location = { nodeName, directory, annotations: restored };
-      const { policy } = this.#restore.spec;
-      // `Missing` is part of a cluster restore, which takes the claims themselves back to the backup.
-      if (policy !== "Missing" && !isVolumeAt(volume, location)) {
-        await recordRewind(client, volume, {
-          time,
-          cause: "restore",
-          backupTime: formatTime(Date.parse(backupTimeOf(this.#backup))),
+    const nowMs = world.clock.now();
+    const switches = [];
+    for (const [index, { saved, volume, exists }] of destinations.entries()) {
+      const annotations = {
+        [localVolumeAnnotations.used]: formatTime(nowMs),
+        ...restoredFromAnnotationOf(volume, { backup: this.#backup, saved }),
+      };
+      if (!exists) {
+        const all = {
+          ...volume.metadata.annotations,
+          ...annotations,
+          [localVolumeAnnotations.directory]: directories[index]!,
+        };
+        await client.create(volumes, {
+          metadata: { ...volume.metadata, annotations: all },
+          spec: { ...volume.spec, nodeAffinity: volumeNodeAffinityFor(nodeName) },
         });
+        continue;
       }
-      await switchVolumeDirectory(client, volume, location, this.#restore.metadata.uid);
-      return;
+      const live = volume as PersistentVolume;
+      const record = volumeRecordOf(live);
+      const to = `${nodeName}/${directories[index]}`;
+      if (record.current === to && record.holder === undefined) {
+        await wakePods(client, live, this.#restore.metadata.uid);
+        continue;
+      }
+      const rewoundTo = formatTime(Date.parse(backupTimeOf(this.#backup)));
+      const replaced = await describeReplacedFiles(client, live, { nowMs, rewoundTo });
+      // `Missing` is part of a cluster restore, which takes the claims themselves back to the backup.
+      const kept = this.#restore.spec.policy === "Missing" ? { mayBeNewer: replaced.mayBeNewer } : replaced;
+      switches.push({ volume: live, from: record.current, to, nowMs, kept, annotations });
     }
-    const annotations = { ...volume.metadata.annotations, ...restored, [localVolumeAnnotations.directory]: directory };
-    await client.create(volumes, {
-      metadata: { ...volume.metadata, annotations },
-      spec: { ...volume.spec, nodeAffinity: volumeNodeAffinityFor(nodeName) },
-    });
+    await switchVolumes(client, this.#holder, switches, (pod) => isOnLostNode(client, pod));
   }
 
-  /** Force-deletes pods on nodes that are not ready, because their replacements would otherwise wait forever. */
-  async #replacePods(
-    destinations: readonly Destination[],
-    nodeName: string,
-    directories: readonly string[],
-  ): Promise<void> {
-    const { client } = this.#context;
-    const unique = this.#restore.metadata.uid.slice(0, 8);
-    const replaced = destinations.filter(({ exists }, index) => exists && directories[index]!.endsWith(`.${unique}`));
-    for (const pod of (await this.#podsOf(replaced)).filter((each) => mustRestartForVolume(each, nodeName))) {
-      const isAlive = isNodeReady(await undefinedIfNotFound(client.get(nodes, { name: pod.spec.nodeName! })));
-      await deleteObject(client, pods, pod, isAlive ? {} : { gracePeriodSeconds: 0 });
-    }
+  get #holder(): VolumeHolder {
+    return { kind: "restore", name: this.#restore.metadata.name };
   }
 
   async #podsOf(destinations: readonly Destination[]): Promise<readonly Pod[]> {
@@ -287,8 +289,11 @@ export class VolumeRestore {
       if (claimUid === undefined ? hasChangedNamespace(saved, volume) : volume.spec.claimRef?.uid !== claimUid)
         throw new PermanentError(`the volume ${volumeName} belongs to another claim; restore to a new claim with --as`);
       if (!isLocalVolume(volume)) throw new PermanentError(`${volumeName} is not a local volume`);
-      if (volume.metadata.annotations?.[localVolumeAnnotations.moving])
-        throw new Error(`the volume ${volumeName} is being moved`);
+      const { holder } = volumeRecordOf(volume);
+      // Only a user may choose between two copies.
+      const isChoice = holder?.kind === "conflict" && this.#restore.spec.policy !== "Missing";
+      if (holder !== undefined && !isChoice && !isHeldBy({ holder }, this.#holder))
+        throw new Error(`the volume ${volumeName} ${describeHolder(holder)}`);
       return { saved, volume, exists: existing !== undefined };
     };
     return Promise.all(this.#restore.spec.volumes!.map(read));

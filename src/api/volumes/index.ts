@@ -1,0 +1,4 @@
+export { adoptForgottenCopies, isSuperseded } from "./lineage.ts";
+export * from "./record.ts";
+export * from "./rewinds.ts";
+export * from "./transitions.ts";
