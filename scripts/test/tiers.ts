@@ -140,7 +140,7 @@ export const tierRules: readonly Row[] = [
     "root",
   ],
   ["src/{node/kubelet/linux/storage/storage-host,features/replication/app/btrfs}", "e2e", "root", "btrfs"],
-  ["src/app/maintenance/reset-pool", "e2e", "root", "btrfs"],
+  ["src/{app/maintenance/reset-pool,node/kubelet/linux/storage/pool}", "e2e", "root", "btrfs"],
   [
     "src/node/kubelet/linux/{linux-host,storage/{freezer,host-directories,idle-volumes,tree/attributes}}",
     "e2e",

@@ -305,6 +305,30 @@ export const componentProblemDefinitions = {
     what: "The pool of replicated volumes on node {name} cannot be mounted, so their pods and standby copies wait.",
     remedy: "Fix the cause given in the message. The node retries automatically.",
   },
+  VolumePoolReadOnly: {
+    severity: "critical",
+    what: "The pool of replicated volumes on node {name} has become read-only after an error, so every write to them fails.",
+    remedy:
+      'Fix the disk\'s error, which dmesg shows, and delete the pods that use the pool. If it stays read-only, reboot {name}. To run the pods on another node, run "agent volume restore CLAIM --standby".',
+  },
+  VolumePoolFailing: {
+    severity: "critical",
+    what: "The disk below the pool of replicated volumes on node {name} is failing, so writes to them may be lost.",
+    remedy:
+      'Check the disk with dmesg and smartctl. To run the pods on another node, run "agent volume restore CLAIM --standby".',
+  },
+  VolumeDamaged: {
+    severity: "critical",
+    what: "Files of a replicated volume on node {name} are damaged, and cannot be read.",
+    remedy:
+      'Switch to the standby copy with "agent volume restore CLAIM --standby", or to a backup with "agent volume restore CLAIM". Or delete or replace the files. Then check the disk.',
+  },
+  VolumeCopyDamaged: {
+    severity: "warning",
+    what: "A copy or snapshot of a replicated volume on node {name} has files that cannot be read.",
+    remedy:
+      "Check the disk with dmesg and smartctl. A standby copy is sent again automatically. Delete another copy if you no longer need it.",
+  },
   VolumeCopyNotDeleted: {
     severity: "warning",
     what: "Node {name} cannot delete a copy of a replicated volume that is no longer needed, so it still takes up space.",

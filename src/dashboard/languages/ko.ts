@@ -176,6 +176,26 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     what: "{name} 노드의 복제 볼륨 풀을 마운트할 수 없어, 해당 볼륨의 파드와 대기 사본이 기다리고 있습니다.",
     remedy: "메시지에 나온 원인을 해결하세요. 노드가 자동으로 다시 시도합니다.",
   },
+  VolumePoolReadOnly: {
+    what: "{name} 노드의 복제 볼륨 풀이 오류 후 읽기 전용이 되어, 볼륨에 대한 모든 쓰기가 실패합니다.",
+    remedy:
+      'dmesg에 나온 디스크 오류를 해결하고, 풀을 사용하는 파드를 삭제하세요. 풀이 계속 읽기 전용이면 {name} 노드를 재부팅하세요. 파드를 다른 노드에서 실행하려면 "agent volume restore CLAIM --standby"를 실행하세요.',
+  },
+  VolumePoolFailing: {
+    what: "{name} 노드에서 복제 볼륨 풀이 있는 디스크에 장애가 있어, 볼륨에 쓴 내용이 유실될 수 있습니다.",
+    remedy:
+      'dmesg와 smartctl로 디스크를 점검하세요. 파드를 다른 노드에서 실행하려면 "agent volume restore CLAIM --standby"를 실행하세요.',
+  },
+  VolumeDamaged: {
+    what: "{name} 노드에 있는 복제 볼륨의 파일이 손상되어 읽을 수 없습니다.",
+    remedy:
+      '"agent volume restore CLAIM --standby" 명령으로 대기 사본으로 전환하거나, "agent volume restore CLAIM" 명령으로 백업을 복원하세요. 또는 해당 파일을 삭제하거나 교체하세요. 그런 다음 디스크를 점검하세요.',
+  },
+  VolumeCopyDamaged: {
+    what: "{name} 노드에 있는 복제 볼륨의 사본 또는 스냅샷에 읽을 수 없는 파일이 있습니다.",
+    remedy:
+      "dmesg와 smartctl로 디스크를 점검하세요. 대기 사본은 자동으로 다시 전송됩니다. 그 밖의 사본은 더 이상 필요 없으면 삭제하세요.",
+  },
   VolumeCopyNotDeleted: {
     what: "{name} 노드가 더 이상 필요 없는 복제 볼륨 사본을 삭제할 수 없어, 사본이 계속 공간을 차지합니다.",
     remedy: "메시지에 나온 원인을 해결하세요. 노드가 자동으로 다시 시도합니다.",

@@ -10,6 +10,7 @@ import { type Clock, type Random, timerMsMax, type World } from "./world.ts";
 
 export {
   createDiskGuard,
+  diskRoomBytes,
   diskBlockBytes,
   findDiskShortage,
   guardChunks,

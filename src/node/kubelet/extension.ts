@@ -12,7 +12,7 @@ import type { StatsProvider, StatsProviderOptions } from "./stats/stats-provider
 import type { VolumePathGuard } from "./storage/identity/path-guard.ts";
 import type { LocalVolumes } from "./storage/local-volumes.ts";
 import type { ResolvePeer } from "./storage/storage-host.ts";
-import type { VolumePool } from "./storage/volume-pool.ts";
+import type { SharedVolumePool } from "./storage/volume-pool.ts";
 
 export interface KubeletExtension {
   /** Starts background work. Called once, before `routes` and before any pod is synced. */
@@ -45,7 +45,7 @@ export interface KubeletExtensionContext extends KubeletDependencies {
   /** Returns all containers that the runtime still has, including those of deleted pods. */
   readonly containerRuns: () => Promise<readonly ContainerRun[]>;
   readonly localVolumes: LocalVolumes;
-  readonly pool: Pick<VolumePool, "open" | "paths" | "reserve">;
+  readonly pool: SharedVolumePool;
   /** Call it only after `started`. */
   readonly volumeFences: Pick<VolumeFences, "set">;
   readonly reachPeer: ResolvePeer | undefined;

@@ -19,6 +19,11 @@ export interface InMemoryKubeletHost extends KubeletHost {
    * socket.
    */
   putSocket(path: string, id: string | undefined): void;
+  /** The pool of replicated volumes. It is a directory, so the kubelet can neither resize it nor mount it again. */
+  readonly pool: InMemoryPool;
+  /** Makes a file unreadable, and every later copy of it, until it is written again. Nothing notices before it is read. */
+  damageFile(path: string): void;
+  isDamaged(path: string): boolean;
   /** The usage of a path is zero until it is set. */
   setDiskUsage(path: string, usage: DiskSpace): void;
   /** Handles HTTP probes and hooks. By default, the connection is refused. */
@@ -26,6 +31,18 @@ export interface InMemoryKubeletHost extends KubeletHost {
   onTcp: (target: { readonly host: string; readonly port: number }) => void;
   readonly requests: readonly HttpProbeRequest[];
 }
+
+export interface InMemoryPool {
+  /** Fails the kubelet's writes to the pool, but not `put`. */
+  isReadOnly: boolean;
+  /** Writes do not change it. */
+  roomBytes: number;
+  errors: number;
+  writeErrors: number;
+}
+
+/** Damage is part of a file's content, so that copies inherit it as snapshots do. */
+const damageMark = "[damaged]";
 
 export const testMachine: MachineInfo = {
   machineId: "0123456789abcdef0123456789abcdef",
@@ -88,7 +105,18 @@ export function createInMemoryKubeletHost(
   const notify = (path: string) => {
     for (const [onChange, directory] of watchers) if (isWithin(path, directory)) onChange();
   };
-  const put = async (path: string, content: Uint8Array | string) => void files.set(path, text(content));
+  const pool: InMemoryPool = { isReadOnly: false, roomBytes: Infinity, errors: 0, writeErrors: 0 };
+  let poolRoot: string | undefined;
+  const throwIfReadOnly = (path: string): void => {
+    if (pool.isReadOnly && poolRoot && isWithin(path, poolRoot))
+      throw new Error(`EROFS: read-only file system, '${path}'`);
+  };
+  const damagedFilesIn = (root: string) =>
+    [...files.keys()].filter((path) => isWithin(path, root) && host.isDamaged(path));
+  const put = async (path: string, content: Uint8Array | string) => {
+    throwIfReadOnly(path);
+    files.set(path, text(content));
+  };
 
   const host: InMemoryKubeletHost = {
     mounts,
@@ -105,9 +133,25 @@ export function createInMemoryKubeletHost(
       isBlockDevice: async (path) => path.startsWith("/dev/"),
       mountDisk: async (disk, target) => void mounts.set(target, disk),
       growDisk: async () => undefined,
-      openPool: async () => false,
-      poolFreeBytes: () => Infinity,
-      growPool: async () => undefined,
+      async openPool({ root }) {
+        poolRoot = root;
+        return false;
+      },
+      poolState: () => ({ ...pool, freeBytes: pool.roomBytes }),
+      resizePool: async () => undefined,
+      remountPool: async () => undefined,
+      async scrubPool({ root }) {
+        throwIfReadOnly(root);
+        const { length } = damagedFilesIn(root);
+        pool.errors += length;
+        return length === 0;
+      },
+      async findDamage(_, { subvolume, suspects }) {
+        if (!directories.has(subvolume) && (await host.list(subvolume)).length === 0) return undefined;
+        return damagedFilesIn(subvolume)
+          .map((path) => ({ path: path.slice(subvolume.length + 1), offset: 0 }))
+          .filter(({ path }) => suspects?.some((each) => each.path === path) ?? true);
+      },
       tracePath: async (realPath) => ({ realPath, symlinks: [], isUserWritable: false }),
       isStandIn: async () => false,
       fileIdOf: async () => undefined,
@@ -124,6 +168,7 @@ export function createInMemoryKubeletHost(
       },
       async copyLocal({ directories: dirs }) {
         for (const { from, to } of dirs) {
+          throwIfReadOnly(to);
           directories.add(to);
           const found = [...files].filter(([path]) => isWithin(path, from));
           for (const [path, content] of found) files.set(to + path.slice(from.length), content);
@@ -164,6 +209,12 @@ export function createInMemoryKubeletHost(
       else sockets.set(path, id);
       notify(path);
     },
+    pool,
+    damageFile(path) {
+      if (!files.has(path)) throw new Error(`${path} does not exist`);
+      files.set(path, damageMark + files.get(path)!);
+    },
+    isDamaged: (path) => files.get(path)?.startsWith(damageMark) ?? false,
     setDiskUsage: (path, usage) => void diskUsages.set(path, usage),
     writtenBytes: async () => 0,
     deletedFileUsage: async () => [],
@@ -175,6 +226,10 @@ export function createInMemoryKubeletHost(
       throw refused(`${name}:${port}`);
     },
     async readFile(path, maxBytes, from) {
+      if (host.isDamaged(path)) {
+        pool.errors++;
+        throw new Error(`EIO: i/o error, read '${path}'`);
+      }
       const content = files.get(path);
       const bytes = content === undefined ? undefined : new TextEncoder().encode(content);
       return from === "end" && maxBytes ? bytes?.subarray(-maxBytes) : bytes?.subarray(0, maxBytes);
@@ -182,6 +237,7 @@ export function createInMemoryKubeletHost(
     writeFile: put,
     writeFileInPlace: put,
     async makeDirectory(path) {
+      if (!directories.has(path)) throwIfReadOnly(path);
       directories.add(path);
     },
     async list(path) {
@@ -213,6 +269,7 @@ export function createInMemoryKubeletHost(
       }
     },
     async removeTree(path) {
+      throwIfReadOnly(path);
       for (const map of [files, volumes]) for (const key of map.keys()) if (isWithin(key, path)) map.delete(key);
       for (const key of directories) if (isWithin(key, path)) directories.delete(key);
     },

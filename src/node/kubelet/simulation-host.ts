@@ -51,7 +51,8 @@ const storageForSimulation = ({ storage, fileSystem }: KubeletHost, directory: s
   findBrokenMounts: async () => [],
   mountIdleVolumes: nothing,
   openPool: async () => false,
-  poolFreeBytes: () => Infinity,
+  poolState: () => ({ freeBytes: Infinity, isReadOnly: false, errors: 0, writeErrors: 0 }),
+  scrubPool: async () => true,
   prepareLocal: (path, of) => storage.prepareLocal(path, { ...of, sizeBytes: 0 }),
   copyLocal: ({ directories, writers, isSnapshotOnly }, watch) =>
     storage.copyLocal(

@@ -69,13 +69,7 @@ export function findDiskShortage(
   { bytes = 0, marginShare = 1 }: DiskSpaceRequest = {},
 ): string | undefined {
   const disk = statFileSystem(path);
-  const own = reservesOn(disk, reserves);
-  const reserveOf = (unit: "bytes" | "inodes", extra: number) => {
-    const reserved = Math.max(0, ...own.map((each) => each[unit]));
-    return reserved === 0 ? 0 : reserved + marginShare * extra;
-  };
-  const keptBytes = reserveOf("bytes", Math.min(margin.bytesMax, margin.share * disk.blocks * disk.bsize));
-  const keptInodes = reserveOf("inodes", Math.min(margin.inodesMax, margin.inodeShare * disk.files));
+  const { keptBytes, keptInodes } = keptOn(disk, reserves, marginShare);
   const freeBytes = disk.bavail * disk.bsize;
   const advice = "so that no pod is evicted; free up space, or lower --eviction-hard";
   if (freeBytes - bytes < keptBytes) {
@@ -84,6 +78,24 @@ export function findDiskShortage(
     return `${needed}${megabytes(freeBytes)} are free${reserve}`;
   }
   return disk.ffree < keptInodes ? `${Math.ceil(keptInodes)} inodes must stay free ${advice}` : undefined;
+}
+
+/** Returns the bytes that may be written to the file system of `path` before `findDiskShortage` objects. May be negative. */
+export function diskRoomBytes(path: string, reserves: readonly DiskReserve[]): number {
+  const disk = statFileSystem(path);
+  return disk.bavail * disk.bsize - keptOn(disk, reserves, 1).keptBytes;
+}
+
+function keptOn(disk: StatsFs, reserves: readonly DiskReserve[], marginShare: number) {
+  const own = reservesOn(disk, reserves);
+  const reserveOf = (unit: "bytes" | "inodes", extra: number) => {
+    const reserved = Math.max(0, ...own.map((each) => each[unit]));
+    return reserved === 0 ? 0 : reserved + marginShare * extra;
+  };
+  return {
+    keptBytes: reserveOf("bytes", Math.min(margin.bytesMax, margin.share * disk.blocks * disk.bsize)),
+    keptInodes: reserveOf("inodes", Math.min(margin.inodesMax, margin.inodeShare * disk.files)),
+  };
 }
 
 export const reservesOn = (disk: StatsFs, reserves: readonly DiskReserve[]): readonly DiskReserve[] =>

@@ -34,7 +34,7 @@ export function createStorage(options: StorageOptions) {
   const paths = new VolumePathGuard({ ...options, monitor });
   const inventory = new VolumeInventory(options);
   const freezes = new PodFreezeTracker(options.world.clock);
-  const pool = new VolumePool(options);
+  const pool: VolumePool = new VolumePool({ ...options, usersOf: (path) => pods.usersOf(path) });
   const local: LocalVolumes = new LocalVolumes({
     ...options,
     inventory,

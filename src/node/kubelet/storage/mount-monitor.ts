@@ -128,7 +128,7 @@ export function describePods(users: readonly { readonly pod: KubeObject }[]): st
   return `${new Set(names).size > 1 ? "pods" : "pod"} ${nameSome(names)}`;
 }
 
-function nameSome(all: readonly string[]): string {
+export function nameSome(all: readonly string[]): string {
   const names = [...new Set(all)];
   return names.slice(0, namedMax).join(", ") + (names.length > namedMax ? ` and ${names.length - namedMax} more` : "");
 }

@@ -55,10 +55,19 @@ export interface StorageHost {
   findBrokenMounts(paths: readonly string[]): Promise<readonly BrokenMount[]>;
   /** Creates and mounts the btrfs pool as needed. Returns whether it is in its image. A rejection says what to install. */
   openPool(pool: PoolPaths): Promise<boolean>;
-  /** The pool must be open. */
-  poolFreeBytes(pool: PoolPaths): number;
-  /** Rejects if the disk has too little free space. */
-  growPool(pool: PoolPaths, bytes: number): Promise<void>;
+  /** Never blocks. The pool must be open, as for the next four calls. */
+  poolState(pool: PoolPaths): PoolState;
+  /** Changes the size of a pool that is in an image. Making it smaller can move data. */
+  resizePool(pool: PoolPaths, size: PoolSize): Promise<void>;
+  /** Mounts an image again that btrfs has made read-only. Rejects, and leaves the files readable, if it cannot. */
+  remountPool(pool: PoolPaths): Promise<void>;
+  /** Has btrfs verify, and if possible repair, the pool's whole file system. Returns whether all of it is readable. */
+  scrubPool(pool: PoolPaths, pace: "background" | "urgent", signal: AbortSignal): Promise<boolean>;
+  /**
+   * Reads a subvolume from the disk, or only the `suspects` in it, and returns the first unreadable files. Returns
+   * undefined if the subvolume does not exist.
+   */
+  findDamage(pool: PoolPaths, query: DamageQuery, signal: AbortSignal): Promise<readonly DamagedFile[] | undefined>;
   /** Reports whether an empty directory has taken the place of this local volume or snapshot. */
   isStandIn(path: string): Promise<boolean>;
   /**
@@ -211,6 +220,42 @@ export interface Disk {
 export interface PoolPaths {
   readonly root: string;
   readonly image: string;
+}
+
+export interface PoolState {
+  /** What can be written without resizing the pool, or without touching the disk's reserve. */
+  readonly freeBytes: number;
+  readonly isReadOnly: boolean;
+  /** All errors that btrfs has ever counted. */
+  readonly errors: number;
+  /** The failed writes that btrfs has counted on its best device. */
+  readonly writeErrors: number;
+  /** Absent if the pool is a directory. */
+  readonly image?: PoolImage | undefined;
+}
+
+export interface PoolSize {
+  /** The size of the file system. */
+  readonly sizeBytes: number;
+  /** The start of the image, for which the disk has allocated blocks. The rest is a hole. */
+  readonly backedBytes: number;
+}
+
+export interface PoolImage extends PoolSize {
+  /** What the image may still take from its disk. */
+  readonly diskRoomBytes: number;
+}
+
+export interface DamageQuery {
+  readonly subvolume: string;
+  readonly suspects?: readonly DamagedFile[] | undefined;
+}
+
+export interface DamagedFile {
+  /** Relative to the subvolume, with one character for each byte, because a name need not be UTF-8. */
+  readonly path: string;
+  /** Where reading fails. */
+  readonly offset: number;
 }
 
 export interface LocalVolumeState {

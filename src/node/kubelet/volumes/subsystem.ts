@@ -21,7 +21,7 @@ import type { VolumeInventory } from "../storage/inventory.ts";
 import type { LocalVolumes, LocalVolumesOptions } from "../storage/local-volumes.ts";
 import type { MountMonitor } from "../storage/mount-monitor.ts";
 import type { PodStorage } from "../storage/pod-storage.ts";
-import type { VolumePool } from "../storage/volume-pool.ts";
+import type { SharedVolumePool } from "../storage/volume-pool.ts";
 import { CertificateSources } from "./certificate-sources.ts";
 import { createConfigMapSecretCache, type ConfigMapSecretCache } from "./configmaps-and-secrets.ts";
 import { createVolumeManager, type VolumeManager } from "./volume-manager.ts";
@@ -35,7 +35,7 @@ export interface VolumeSubsystem extends Disposable {
   /** The ConfigMaps and Secrets that pods refer to. */
   readonly references: ConfigMapSecretCache;
   readonly localVolumes: LocalVolumes;
-  readonly pool: Pick<VolumePool, "open" | "paths" | "reserve">;
+  readonly pool: SharedVolumePool;
   readonly listDirectories: VolumeInventory["read"];
   readonly inventory: Pick<VolumeInventory, "confirmFences" | "withdrawFences">;
   readonly volumeArchives: VolumeArchives;

@@ -1,5 +1,5 @@
 /** Subvolumes, snapshots and qgroups (linux/btrfs.h). */
-import { existsSync, readFileSync, realpathSync, statfsSync, statSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, realpathSync, statfsSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path/posix";
 import { hostUserNamespace, mountPointsBelowSync } from "#lib/linux/io.ts";
 import { ioctlDirectory, withDirectoryFd } from "./directory-calls.ts";
@@ -16,6 +16,8 @@ const requests = {
   listChildren: 0xd000943d,
   fileSystemInfo: 0x8400941f,
   subvolumeInfo: 0x81f8943c,
+  deviceInfo: 0xd000941e,
+  scrub: 0xc400941b,
 } as const;
 const limitReferenced = 1n;
 
@@ -58,13 +60,51 @@ function subvolumeInfoOf(path: string) {
 
 /** Unlike statfs(2), this counts the writes that are still in the page cache, which can be gigabytes. */
 export function freeBytesOf(path: string): number {
+  const reserved = `${fileSystemInfoOf(path).sysfs}/allocation/data/bytes_may_use`;
+  const { bavail, bsize } = statfsSync(path);
+  return bavail * bsize - (existsSync(reserved) ? Number(readFileSync(reserved, "utf8")) : 0);
+}
+
+/**
+ * Returns the error counters of each device, or nothing before Linux 5.14. The ioctl that older kernels have waits for
+ * a disk that hangs.
+ */
+export function deviceErrorsOf(path: string): readonly { readonly all: number; readonly writes: number }[] {
+  const devices = `${fileSystemInfoOf(path).sysfs}/devinfo`;
+  const files = existsSync(devices) ? readdirSync(devices).map((id) => `${devices}/${id}/error_stats`) : [];
+  return files.filter(existsSync).map((file) => {
+    const text = readFileSync(file, "utf8");
+    const sumOf = (pattern: RegExp) => text.matchAll(pattern).reduce((sum, [, count]) => sum + Number(count), 0);
+    return { all: sumOf(/_errs (\d+)/g), writes: sumOf(/(?:write|flush)_errs (\d+)/g) };
+  });
+}
+
+export function devicesOf(path: string): readonly { readonly id: number; readonly sizeBytes: number }[] {
+  return Array.from({ length: fileSystemInfoOf(path).deviceIdMax }, (_, index) => index + 1).flatMap((id) => {
+    // struct btrfs_ioctl_dev_info_args
+    const info = Buffer.alloc(4096);
+    info.writeBigUInt64LE(BigInt(id));
+    const exists = ioctlDirectory(path, requests.deviceInfo, info, ["ENODEV"]);
+    return exists ? [{ id, sizeBytes: Number(info.readBigUInt64LE(32)) }] : [];
+  });
+}
+
+/** Verifies the chunks that overlap a range of a device. Returns whether all of them are intact, or were repaired. */
+export function scrubRange(path: string, deviceId: number, start: number, end: number): boolean {
+  // struct btrfs_ioctl_scrub_args. ENODEV means that a device of a mirror is missing.
+  const scrub = new BigUint64Array(128);
+  scrub.set([deviceId, start, end].map(BigInt));
+  ioctlDirectory(path, requests.scrub, new Uint8Array(scrub.buffer), ["ENODEV"]);
+  const uncorrectableErrors = scrub[15];
+  return uncorrectableErrors === 0n;
+}
+
+function fileSystemInfoOf(path: string) {
   // struct btrfs_ioctl_fs_info_args
   const info = Buffer.alloc(1024);
   ioctlDirectory(path, requests.fileSystemInfo, info);
   const uuid = info.toString("hex", 16, 32).replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
-  const reserved = `/sys/fs/btrfs/${uuid}/allocation/data/bytes_may_use`;
-  const { bavail, bsize } = statfsSync(path);
-  return bavail * bsize - (existsSync(reserved) ? Number(readFileSync(reserved, "utf8")) : 0);
+  return { sysfs: `/sys/fs/btrfs/${uuid}`, deviceIdMax: Number(info.readBigUInt64LE(0)) };
 }
 
 export function createSubvolume(path: string): void {

@@ -27,7 +27,8 @@ import {
 import { mountNfs } from "./mount-nfs.ts";
 import { pathOperations } from "./path-operations.ts";
 import { directoryFingerprintOf, mountIdleVolumes } from "./idle-volumes.ts";
-import { growPool, openPool } from "./pool.ts";
+import { findDamage, scrubPool } from "./pool-damage.ts";
+import { openPool, remountPool, resizePool } from "./pool.ts";
 import { bindMountResolvedPath } from "./symlinks.ts";
 
 export const storageOperations = {
@@ -39,7 +40,10 @@ export const storageOperations = {
   unmount: unmountTree,
   findBrokenMounts,
   openPool,
-  growPool,
+  resizePool,
+  remountPool,
+  scrubPool,
+  findDamage,
   prepareLocal: prepareLocalVolume,
   copyLocal: copyLocalVolumes,
   mountIdleVolumes,

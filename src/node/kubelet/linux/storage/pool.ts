@@ -1,10 +1,12 @@
 /**
  * The btrfs pool that holds a node's replicated volumes. If the data directory is on btrfs, the pool is a directory.
- * Otherwise it is a file system in a preallocated file, so a full pool cannot fill the disk, and a full disk cannot
- * damage the pool.
+ * Otherwise it is a file system in a file. btrfs fills a device from its start, and that part of the file is
+ * preallocated, so that a full disk does not fail the pool's writes.
  */
 import {
+  accessSync,
   closeSync,
+  constants,
   existsSync,
   openSync,
   readdirSync,
@@ -17,15 +19,24 @@ import {
 import { release } from "node:os";
 import { dirname, join } from "node:path/posix";
 import type { DiskReserve } from "#lib/base/index.ts";
-import { createDiskGuard, makeDirectorySync, renameDurablySync, reservesOn, runProgram } from "#lib/base/io.ts";
+import {
+  createDiskGuard,
+  diskRoomBytes,
+  makeDirectorySync,
+  renameDurablySync,
+  reservesOn,
+  runProgram,
+} from "#lib/base/io.ts";
 import { findHostProgram, hostSearchPath, hostUserNamespace, mountPointsBelowSync } from "#lib/linux/io.ts";
 import { localDirectories } from "../../storage/local-directories.ts";
-import type { PoolPaths } from "../../storage/storage-host.ts";
-import { destroySubvolume, freeBytesOf, isBtrfs, isSubvolume } from "./btrfs.ts";
+import { poolBytesMin } from "../../storage/pool-size.ts";
+import type { PoolPaths, PoolSize, PoolState } from "../../storage/storage-host.ts";
+import { destroySubvolume, deviceErrorsOf, freeBytesOf, isBtrfs, isSubvolume } from "./btrfs.ts";
 
-const initialBytes = 2 * 2 ** 30;
 /** A discard would return the preallocated blocks to the host. */
 const mountOptions = "loop,noatime,nodiscard";
+/** The disk allocates some blocks for the image's own metadata. */
+const overheadBytesMax = 2 ** 27;
 
 /** Returns what this node lacks for a pool, and what to do. */
 export function poolBlocker(): string | undefined {
@@ -35,9 +46,35 @@ export function poolBlocker(): string | undefined {
   return hasModule ? undefined : 'a kernel with btrfs; run "modprobe btrfs"';
 }
 
-/** Returns the bytes that may still be written without growing the pool, or without touching the disk's reserve. */
-export function poolFreeBytes({ root }: PoolPaths, reserves: readonly DiskReserve[]): number {
-  return freeBytesOf(root) - Math.max(0, ...reservesOn(statfsSync(root), reserves).map(({ bytes }) => bytes));
+export function poolStateOf({ root, image }: PoolPaths, reserves: readonly DiskReserve[]): PoolState {
+  const fileSystem = statfsSync(root);
+  const devices = deviceErrorsOf(root);
+  const file = statSync(image, { throwIfNoEntry: false });
+  const parent = dirname(root);
+  // The pool outlives an image that someone has deleted, but it cannot be resized.
+  const isOnDisk = fileSystem.blocks === statfsSync(parent).blocks;
+  const reservedBytes = isOnDisk ? Math.max(0, ...reservesOn(fileSystem, reserves).map(({ bytes }) => bytes)) : 0;
+  return {
+    freeBytes: freeBytesOf(root) - reservedBytes,
+    isReadOnly: isReadOnly(root),
+    errors: devices.reduce((sum, { all }) => sum + all, 0),
+    writeErrors: devices.length === 0 ? 0 : Math.min(...devices.map(({ writes }) => writes)),
+    image: file && {
+      sizeBytes: fileSystem.blocks * fileSystem.bsize,
+      backedBytes: Math.min(file.size, file.blocks * 512),
+      diskRoomBytes: diskRoomBytes(parent, reserves),
+    },
+  };
+}
+
+function isReadOnly(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK);
+    return false;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "EROFS") return true;
+    throw error;
+  }
 }
 
 /** Creates and mounts the pool as needed. Idempotent. Returns whether the pool is in its image. */
@@ -52,26 +89,57 @@ export async function openPool({ root, image }: PoolPaths, reserves: readonly Di
         `mounting the pool would hide the files in ${root}; move them away, or put the directory on btrfs`,
       );
     if (!existsSync(image)) await createImage(image, reserves);
-    await run("mount", "-t", "btrfs", "-o", mountOptions, image, root).catch((cause: unknown) => {
-      throw new Error(`failed to mount ${image}; the kernel needs the modules btrfs and loop`, { cause });
-    });
-    // Without direct I/O, the data is cached twice. Some file systems do not offer it.
-    await runProgram(["losetup", "--direct-io=on", await loopDeviceOf(root)], { env, exitCodes: "any" });
+    await mountImage({ root, image });
   }
   for (const name of Object.values(localDirectories)) makeDirectorySync(join(root, name));
   return hasImage;
 }
 
-/** Adds `bytes` to the image, and grows its file system to fill it. */
-export async function growPool({ root, image }: PoolPaths, bytes: number, reserves: readonly DiskReserve[]) {
-  const { size } = statSync(image);
-  createDiskGuard(dirname(image), reserves, "the disk has too little free space")(bytes);
-  await run("fallocate", "--length", String(size + bytes), image).catch((error: unknown) => {
-    truncateSync(image, size);
-    throw error;
-  });
-  await run("losetup", "--set-capacity", await loopDeviceOf(root));
+/** A crash at any step leaves a file system that is no larger than its image. */
+export async function resizePool({ root, image }: PoolPaths, { sizeBytes, backedBytes }: PoolSize): Promise<void> {
+  const device = await loopDeviceOf(root);
+  const fileSystemBytes = (): number => statfsSync(root).blocks * statfsSync(root).bsize;
+  const resizeImage = async (bytes: number): Promise<void> => {
+    truncateSync(image, bytes);
+    await run("losetup", "--set-capacity", device);
+  };
+
+  // Only truncation returns blocks for certain: btrfs does not discard a range twice, even if it was allocated again.
+  const keptBytes = statSync(image).blocks * 512 > backedBytes + overheadBytesMax ? backedBytes : sizeBytes;
+  if (keptBytes < fileSystemBytes()) await shrinkFileSystem(root, keptBytes);
+  if (keptBytes < statSync(image).size) {
+    await run("btrfs", "filesystem", "sync", root);
+    await resizeImage(keptBytes);
+  }
+  await run("fallocate", "--length", String(backedBytes), image);
+  if (sizeBytes === fileSystemBytes()) return;
+  await resizeImage(sizeBytes);
   await run("btrfs", "filesystem", "resize", "max", root);
+}
+
+async function shrinkFileSystem(root: string, bytes: number): Promise<void> {
+  const shrink = () => run("btrfs", "filesystem", "resize", String(bytes), root);
+  await shrink().catch(async () => {
+    // Chunks that are mostly empty can leave no place for those that must move.
+    await run("btrfs", "balance", "start", "-dusage=50,limit=4", "-musage=50,limit=2", root);
+    await shrink();
+  });
+}
+
+/** After an error, btrfs refuses `mount -o remount,rw`. It forgets the error only when its last mount is gone. */
+export async function remountPool(pool: PoolPaths): Promise<void> {
+  closeSync(openSync(pool.image, "r+"));
+  await run("umount", pool.root);
+  await mountImage(pool).catch(() => mountImage(pool, "ro"));
+  if (isReadOnly(pool.root)) throw new Error("it is still mounted elsewhere, or its disk still fails");
+}
+
+async function mountImage({ root, image }: PoolPaths, access: "rw" | "ro" = "rw"): Promise<void> {
+  await run("mount", "-t", "btrfs", "-o", `${mountOptions},${access}`, image, root).catch((cause: unknown) => {
+    throw new Error(`failed to mount ${image}; the kernel needs the modules btrfs and loop`, { cause });
+  });
+  // Without direct I/O, the data is cached twice. Some file systems do not offer it.
+  await runProgram(["losetup", "--direct-io=on", await loopDeviceOf(root)], { env, exitCodes: "any" });
 }
 
 /** Destroys the read-only snapshots of a pool that is a directory, because their files cannot be deleted one by one. */
@@ -87,9 +155,9 @@ export function destroyPoolSnapshots(directory: string, depth = 4): void {
 async function createImage(image: string, reserves: readonly DiskReserve[]): Promise<void> {
   const partial = `${image}.new`;
   rmSync(partial, { force: true });
-  createDiskGuard(dirname(image), reserves, "the disk has too little free space for a pool")(initialBytes);
+  createDiskGuard(dirname(image), reserves, "the disk has too little free space for a pool")(poolBytesMin);
   closeSync(openSync(partial, "wx", 0o600));
-  await run("fallocate", "--length", String(initialBytes), partial);
+  await run("fallocate", "--length", String(poolBytesMin), partial);
   await run("mkfs.btrfs", "--quiet", "--nodiscard", "--label", "kubun", partial);
   renameDurablySync(partial, image);
 }

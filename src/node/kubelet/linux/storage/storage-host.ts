@@ -15,7 +15,7 @@ import { findMountSource } from "./identities.ts";
 import type { StorageOperations, StorageOperationReport } from "./operations.ts";
 import { pathOperations, type PathOperations } from "./path-operations.ts";
 import { bindMountResolvedPath } from "./symlinks.ts";
-import { poolFreeBytes } from "./pool.ts";
+import { poolStateOf } from "./pool.ts";
 
 interface Limits {
   readonly timeoutMs?: number;
@@ -128,8 +128,11 @@ export function createStorageHost(
       return run("findBrokenMounts", [remote], { timeoutMs: answerTimeoutMs, mounts });
     },
     openPool: (pool) => run("openPool", [pool, diskReserves()]),
-    poolFreeBytes: (pool) => poolFreeBytes(pool, diskReserves()),
-    growPool: (pool, bytes) => run("growPool", [pool, bytes, diskReserves()]),
+    poolState: (pool) => poolStateOf(pool, diskReserves()),
+    resizePool: (pool, size) => run("resizePool", [pool, size]),
+    remountPool: (pool) => run("remountPool", [pool]),
+    scrubPool: (pool, pace, signal) => run("scrubPool", [pool, pace], { signal }),
+    findDamage: (pool, query, signal) => run("findDamage", [pool, query], { signal }),
     prepareLocal: (path, options) => preparations.run(path, () => run("prepareLocal", [path, options])),
     copyLocal: (copy, watch) => run("copyLocal", [copy, diskReserves()], watch),
     mountIdleVolumes: (view, signal) => run("mountIdleVolumes", [view], { signal }),
