@@ -27,6 +27,8 @@ export interface LocalDirectory {
   /** An epoch in which the volume had other files, at `supersededBy`. Both are cleared when a pod mounts these again. */
   readonly supersededAt?: string | undefined;
   readonly supersededBy?: string | undefined;
+  /** The first files that cannot be read, each in quotes. Only a replicated volume has checksums. */
+  readonly damage?: string | undefined;
   /** The node stops the directory's pods when it loses contact with the servers, and withdraws this before it ceases to. */
   readonly fenced?: boolean | undefined;
 }
@@ -47,6 +49,7 @@ const directory = objectProperty(
     epoch: { type: "string", maxLength: 20, description: "When that volume was given these files." },
     supersededAt: { type: "string", maxLength: 20, description: "When that volume was given other files." },
     supersededBy: { type: "string", maxLength: 509, description: "Those files, as NODE/DIRECTORY." },
+    damage: { type: "string", maxLength: 1024, description: "The first files that cannot be read." },
     fenced: { type: "boolean", description: "Whether the node stops the directory's pods when it loses the servers." },
   },
   ["kind", "name"],

@@ -317,17 +317,16 @@ export const componentProblemDefinitions = {
     remedy:
       'Check the disk with dmesg and smartctl. To run the pods on another node, run "agent volume restore CLAIM --standby".',
   },
-  VolumeDamaged: {
+  VolumePoolDamaged: {
     severity: "critical",
-    what: "Files of a replicated volume on node {name} are damaged, and cannot be read.",
+    what: "Files in the pool of replicated volumes on node {name} are damaged, and cannot be read.",
     remedy:
-      'Switch to the standby copy with "agent volume restore CLAIM --standby", or to a backup with "agent volume restore CLAIM". Or delete or replace the files. Then check the disk.',
+      'Check the disk with dmesg and smartctl. A standby copy is sent again automatically. For a claim, run "agent status".',
   },
-  VolumeCopyDamaged: {
-    severity: "warning",
-    what: "A copy or snapshot of a replicated volume on node {name} has files that cannot be read.",
-    remedy:
-      "Check the disk with dmesg and smartctl. A standby copy is sent again automatically. Delete another copy if you no longer need it.",
+  VolumeOverClaim: {
+    severity: "critical",
+    what: "Node {name} has stopped the pods of a volume that is larger than its claim, because the disk was about to fill.",
+    remedy: "Enlarge the claim, or free up space on the disk. The pods then start again.",
   },
   VolumeCopyNotDeleted: {
     severity: "warning",

@@ -10,7 +10,7 @@ import { type LeaveClient, type MemberInfo, readMemberInfos } from "#cluster/mem
 import { readMembersWithDowntime } from "#cluster/upgrade/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
-import type { ShutdownProgress } from "#node/kubelet/index.ts";
+import type { PoolCheck, ShutdownProgress } from "#node/kubelet/index.ts";
 import type { OfflineStatus } from "#node/offline-mode/index.ts";
 import type { ImportOptions } from "#node/runtime/images/index.ts";
 import type { ClusterSnapshotInfo, SnapshotLocation, SnapshotScheduleStatus } from "#store/cluster-snapshot/index.ts";
@@ -39,6 +39,7 @@ export interface AdminSocketNode {
   readonly useServers?: (servers: readonly ServerAddress[]) => Promise<void>;
   readonly stopPods?: (() => Promise<ShutdownProgress>) | undefined;
   readonly scrubber?: () => Scrubber | undefined;
+  readonly checkPool?: (timeMsMax: number) => Promise<PoolCheck | undefined>;
   readonly departure?: LeaveClient;
   /** Renews all of this node's certificates. */
   readonly rotateCertificates?: () => Promise<void>;
@@ -132,6 +133,9 @@ export const adminMethods = {
     if (scrubber === undefined) throw new Error(agentStartingMessage);
     return scrubber.scrubNow(timeMsMax);
   },
+
+  checkPool: async (node: AdminSocketNode, { timeMsMax }: { readonly timeMsMax: number }) =>
+    node.checkPool?.(timeMsMax),
 
   planLeave: async (node: AdminSocketNode) => departureOf(node).plan(),
   startVolumeMoves: async (node: AdminSocketNode) => departureOf(node).startMoves(),

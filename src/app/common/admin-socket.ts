@@ -4,7 +4,7 @@ import { type ComponentHandle, whileRunning } from "../components/component.ts";
 import type { ComponentRunner } from "../components/runner.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { scrub } from "../scrub/scrub.host.ts";
-import { remoteImageCommands } from "./kubelet.host.ts";
+import { checkPoolOf, remoteImageCommands } from "./kubelet.host.ts";
 import type { Subprocesses } from "./subprocesses.host.ts";
 
 export function commonAdminHandlers(of: {
@@ -21,6 +21,7 @@ export function commonAdminHandlers(of: {
     offline: () => subprocesses.offlineMode.status,
     stopPods: () => subprocesses.stopPods(),
     scrubber: () => runner.get(whileRunning(scrub)).current(),
+    checkPool: (timeMsMax) => checkPoolOf(config, subprocesses, timeMsMax),
     injectError: (name) => runner.injectError(name),
   };
 }

@@ -60,6 +60,9 @@ function startedKubelet(subprocesses: Subprocesses) {
   return subprocess;
 }
 
+export const checkPoolOf = async (config: NodeConfig, subprocesses: Subprocesses, timeMsMax: number) =>
+  hasKubelet(config) ? startedKubelet(subprocesses).call("checkPool", timeMsMax) : undefined;
+
 export const createKubeletCredentialRenewer = (
   config: NodeConfig,
   subprocesses: Subprocesses,

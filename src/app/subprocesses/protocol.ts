@@ -8,7 +8,7 @@ import type { DialRoute } from "#cluster/reverse-tunnel/index.ts";
 import type { SocketAddress } from "#lib/linux/io.ts";
 import type { KeyPair } from "#lib/pki/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
-import type { ShutdownProgress } from "#node/kubelet/index.ts";
+import type { PoolCheck, ShutdownProgress } from "#node/kubelet/index.ts";
 import type { KubeletTls } from "#node/kubelet/io.ts";
 import type { OfflineModeMethods, ConnectivityState } from "#node/offline-mode/index.ts";
 import type { ComponentEnvironment } from "../components/component.ts";
@@ -84,6 +84,7 @@ export interface KubeletMethods {
   readonly replaceNetworkKeys: (rotationId: string) => boolean;
   /** Begins a graceful node shutdown, unless one has begun. */
   readonly stopPods: () => ShutdownProgress;
+  readonly checkPool: (timeMsMax: number) => Promise<PoolCheck | undefined>;
   readonly callImages: (method: keyof ImageCommands, parameters: readonly unknown[]) => Promise<unknown>;
 }
 

@@ -186,15 +186,14 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     remedy:
       'dmesg와 smartctl로 디스크를 점검하세요. 파드를 다른 노드에서 실행하려면 "agent volume restore CLAIM --standby"를 실행하세요.',
   },
-  VolumeDamaged: {
-    what: "{name} 노드에 있는 복제 볼륨의 파일이 손상되어 읽을 수 없습니다.",
+  VolumePoolDamaged: {
+    what: "{name} 노드의 복제 볼륨 풀에 있는 파일이 손상되어 읽을 수 없습니다.",
     remedy:
-      '"agent volume restore CLAIM --standby" 명령으로 대기 사본으로 전환하거나, "agent volume restore CLAIM" 명령으로 백업을 복원하세요. 또는 해당 파일을 삭제하거나 교체하세요. 그런 다음 디스크를 점검하세요.',
+      'dmesg와 smartctl로 디스크를 점검하세요. 대기 사본은 자동으로 다시 전송됩니다. 클레임의 파일이라면 "agent status"를 실행하세요.',
   },
-  VolumeCopyDamaged: {
-    what: "{name} 노드에 있는 복제 볼륨의 사본 또는 스냅샷에 읽을 수 없는 파일이 있습니다.",
-    remedy:
-      "dmesg와 smartctl로 디스크를 점검하세요. 대기 사본은 자동으로 다시 전송됩니다. 그 밖의 사본은 더 이상 필요 없으면 삭제하세요.",
+  VolumeOverClaim: {
+    what: "디스크가 곧 가득 찰 상황이어서, {name} 노드가 클레임보다 커진 볼륨의 파드를 중지했습니다.",
+    remedy: "클레임의 크기를 늘리거나 디스크 공간을 확보하세요. 그러면 파드가 다시 시작됩니다.",
   },
   VolumeCopyNotDeleted: {
     what: "{name} 노드가 더 이상 필요 없는 복제 볼륨 사본을 삭제할 수 없어, 사본이 계속 공간을 차지합니다.",

@@ -82,7 +82,7 @@ export * from "./net/ip.ts";
 export { readText } from "./net/read-text.ts";
 export { canonicalDomain, parseResolvConf } from "./net/resolv-conf.ts";
 export { tlsCiphers } from "./net/tls-ciphers.ts";
-export { isDiskGuardRefusal } from "./os/disk-full.ts";
+export { DiskShortageError, isDiskGuardRefusal } from "./os/disk-full.ts";
 export type { DiskGuard, DiskReserve } from "./os/disk-reserve.ts";
 export { isWithin } from "./os/paths.ts";
 export * from "./os/process-usage.ts";

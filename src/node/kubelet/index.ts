@@ -1,6 +1,7 @@
 export { createKubelet, type Kubelet } from "./kubelet.ts";
 export type { KubeletOptions } from "./options.ts";
 export type { HttpProbeRequest, HttpProbeResponse, KubeletHost, MachineInfo, VolumeFile, VolumeOwner } from "./host.ts";
+export type { PoolCheck } from "./storage/volume-pool.ts";
 export { createInMemoryKubeletHost, type InMemoryKubeletHost, testMachine } from "./memory-host.ts";
 export type { KubeletApi } from "./server/routes.ts";
 export type { ShutdownPeriod, ShutdownProgress } from "./shutdown/plan.ts";

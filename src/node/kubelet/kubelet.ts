@@ -45,6 +45,7 @@ export interface Kubelet {
   /** Returns the local state of the pods, which the API server may not know yet. */
   readonly localPods: () => readonly LocalPod[];
   readonly refreshTokens: VolumeSubsystem["refreshTokens"];
+  readonly checkPool: VolumeSubsystem["checkPool"];
   /** Returns the pods that the node should run. */
   readonly pods: () => readonly Pod[];
   /** The Node as last read or written. */
@@ -250,6 +251,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
         ...extensions.flatMap((each) => each.problems?.() ?? []),
       ].map(eviction.withDiskConsumers),
     refreshTokens: volumes.refreshTokens,
+    checkPool: volumes.checkPool,
     localPods: () => pods.offline?.list() ?? [],
     pods: pods.list,
     services: containers.services,

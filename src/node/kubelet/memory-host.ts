@@ -21,6 +21,8 @@ export interface InMemoryKubeletHost extends KubeletHost {
   putSocket(path: string, id: string | undefined): void;
   /** The pool of replicated volumes. It is a directory, so the kubelet can neither resize it nor mount it again. */
   readonly pool: InMemoryPool;
+  /** The disk of the ordinary local volumes. Writes do not change it. */
+  readonly disk: { roomBytes: number; totalBytes: number };
   /** Makes a file unreadable, and every later copy of it, until it is written again. Nothing notices before it is read. */
   damageFile(path: string): void;
   isDamaged(path: string): boolean;
@@ -191,6 +193,8 @@ export function createInMemoryKubeletHost(
       },
       sendLocal: () => new Blob([]).stream(),
       removeLocal: (path) => host.removeTree(path),
+      awaitFreedSpace: async () => undefined,
+      diskRoom: () => ({ ...host.disk }),
       async removeLeftovers(paths) {
         for (const path of paths) await host.removeTree(path);
       },
@@ -210,6 +214,7 @@ export function createInMemoryKubeletHost(
       notify(path);
     },
     pool,
+    disk: { roomBytes: Infinity, totalBytes: testMachine.diskBytes },
     damageFile(path) {
       if (!files.has(path)) throw new Error(`${path} does not exist`);
       files.set(path, damageMark + files.get(path)!);

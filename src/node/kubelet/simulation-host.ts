@@ -52,6 +52,7 @@ const storageForSimulation = ({ storage, fileSystem }: KubeletHost, directory: s
   mountIdleVolumes: nothing,
   openPool: async () => false,
   poolState: () => ({ freeBytes: Infinity, isReadOnly: false, errors: 0, writeErrors: 0 }),
+  diskRoom: (path) => ({ ...storage.diskRoom(path), roomBytes: Infinity }),
   scrubPool: async () => true,
   prepareLocal: (path, of) => storage.prepareLocal(path, { ...of, sizeBytes: 0 }),
   copyLocal: ({ directories, writers, isSnapshotOnly }, watch) =>

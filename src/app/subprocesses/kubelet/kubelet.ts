@@ -220,10 +220,10 @@ export const kubelet = defineComponent({
         .then(() => (progress = "done"));
       return (progress = "stopping");
     };
-    const { localPods, refreshTokens } = instance;
+    const { localPods, refreshTokens, checkPool } = instance;
     const { closeQuarantinedStreams } = instance.api;
     return startedComponent(
-      { useCertificates, stopPods, problems, localPods, refreshTokens, closeQuarantinedStreams },
+      { useCertificates, stopPods, problems, localPods, refreshTokens, checkPool, closeQuarantinedStreams },
       stack.move(),
     );
   },

@@ -56,6 +56,7 @@ export function kubeletMethods(runner: ComponentRunner, composition: KubeletComp
       if (runner.get(whileRunning(kubelet)).current() === undefined) return false;
       return runner.get(whileRunning(peerRoutes)).current()?.replaceKeys(rotationId) ?? true;
     },
+    checkPool: (timeMsMax) => runner.get(kubelet).checkPool(timeMsMax),
     stopPods: () => runner.get(kubelet).stopPods(),
     async callImages(method, parameters) {
       const commands = runner.get(whileRunning(sharedImages)).current()?.commands;

@@ -1,7 +1,7 @@
 /** Keeps kubun's own copies, such as backups, snapshots and images, from filling a disk until pods are evicted. */
 import { existsSync, statfsSync, type StatsFs } from "node:fs";
 import { dirname } from "node:path";
-import { diskFullMessage } from "./disk-full.ts";
+import { diskFullMessage, DiskShortageError } from "./disk-full.ts";
 
 /**
  * The kubelet's eviction thresholds: it evicts pods when the file system of `directory` has fewer free bytes or inodes.
@@ -38,7 +38,8 @@ export function createDiskGuard(
     uncheckedBytes += Math.max(bytes, diskBlockBytes);
     if (uncheckedBytes < guardStep.bytes && performance.now() - checkedMs < guardStep.ms) return;
     const shortage = findDiskShortage(path, reserves, { bytes });
-    if (shortage !== undefined) throw new Error(`${complaint}: ${shortage}`);
+    if (shortage !== undefined)
+      throw new DiskShortageError(`${complaint}: ${shortage}`, Math.max(0, bytes - diskRoomBytes(path, reserves)));
     checkedMs = performance.now();
     uncheckedBytes = 0;
   };

@@ -4,7 +4,9 @@ import { raceTimeout } from "#lib/base/index.ts";
 import type { KubeletDependencies } from "../base.ts";
 import type { NodeSubsystem } from "../node/subsystem.ts";
 import type { KubeletOptions } from "../options.ts";
+import { isContainerLive } from "../pod/plan.ts";
 import type { PodSubsystem } from "../pod/subsystem.ts";
+import type { SpaceRelief } from "../storage/volume-space.ts";
 import type { VolumeSubsystem } from "../volumes/subsystem.ts";
 import { defaultEvictionPolicy, defaultImageGcPolicy } from "./defaults.ts";
 import { DiskConsumers } from "./disk-consumers.ts";
@@ -19,7 +21,7 @@ export interface EvictionSubsystem extends Disposable {
   watchPressure(): Promise<void>;
   /** Starts image garbage collection. Call it only after the kubelet has created a PodWorker for every pod. */
   watchImages(): Promise<void>;
-  /** Starts enforcing ephemeral storage limits. Idempotent. */
+  /** Starts enforcing ephemeral storage limits, and the sizes of claims. Idempotent. */
   watchStorage(): void;
   removeUnusedImages(): Promise<void>;
   /** Adds what fills the disk to a problem about disk space. */
@@ -30,7 +32,7 @@ export interface EvictionSubsystem extends Disposable {
 export interface EvictionSubsystemOptions {
   readonly node: Pick<NodeSubsystem, "enforcer" | "follow" | "refresh">;
   readonly pods: Pick<PodSubsystem, "workers" | "runtimeCache">;
-  readonly volumes: Pick<VolumeSubsystem, "volumes" | "listDirectories">;
+  readonly volumes: Pick<VolumeSubsystem, "volumes" | "listDirectories" | "space">;
   readonly settings: Pick<
     KubeletOptions,
     "eviction" | "extensions" | "imageGarbageCollection" | "otherDirectories" | "sharedImages"
@@ -42,7 +44,12 @@ const reclaimMsMax = 60_000;
 
 export function createEvictionSubsystem(
   { world, runtime, host, events, metrics, directory, podDirectory }: KubeletDependencies,
-  { node, pods: { workers, runtimeCache }, volumes: { volumes, listDirectories }, settings }: EvictionSubsystemOptions,
+  {
+    node,
+    pods: { workers, runtimeCache },
+    volumes: { volumes, listDirectories, space },
+    settings,
+  }: EvictionSubsystemOptions,
 ): EvictionSubsystem {
   const measurePod = createPodUsageMeter({ runtime, runtimeCache, host, volumes, podDirectory });
   const evictable = () => workers.evictable;
@@ -75,6 +82,7 @@ export function createEvictionSubsystem(
         const result = each.reclaimDisk?.(isRelieved);
         if (result) await raceTimeout(world.clock, reclaimMsMax, { result, late: undefined });
       }
+      await raceTimeout(world.clock, reclaimMsMax, { result: space.reclaim(isRelieved), late: undefined });
     },
     onConditionsChanged: node.refresh,
     onEviction: (signal) => metrics.countEvictions(signal, 1),
@@ -91,6 +99,15 @@ export function createEvictionSubsystem(
     onChange: node.refresh,
   });
   node.follow({ pressure: () => eviction.conditions, explainDiskPressure: (text) => consumers.explain(text) });
+  /** Even the shortest grace period lets a fast writer fill a disk. */
+  const killPod: SpaceRelief["killPod"] = async ({ metadata: { uid } }, message) => {
+    const failure = { message: `The pod was stopped: ${message}`, graceSeconds: 0, isDisruption: false };
+    void evictable()
+      .find(({ pod }) => pod.metadata.uid === uid)
+      ?.evict(failure);
+    const { containers } = await runtimeCache.pod(uid);
+    await Promise.allSettled(containers.filter(isContainerLive).map(({ id }) => runtime.stopContainer(id, 0)));
+  };
   let isStorageWatched = false;
   return {
     watchPressure: () => eviction.start(),
@@ -102,8 +119,10 @@ export function createEvictionSubsystem(
     removeUnusedImages: () => imageCollector.removeUnused(),
     watchImages: () => imageCollector.start(),
     watchStorage() {
-      if (!isStorageWatched) storageWatch.start();
+      if (isStorageWatched) return;
       isStorageWatched = true;
+      storageWatch.start();
+      space.start({ killPod, removeUnusedImages: () => imageCollector.removeUnused() });
     },
     [Symbol.dispose]() {
       for (const each of [eviction, storageWatch, imageCollector, consumers]) each.stop();

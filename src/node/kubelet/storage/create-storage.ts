@@ -15,16 +15,18 @@ import type { PodMountsOptions } from "./pod-mounts.ts";
 import { PodStorage, type PodStorageOptions } from "./pod-storage.ts";
 import { VolumeArchives } from "./volume-archives.ts";
 import { VolumePool } from "./volume-pool.ts";
+import { VolumeSpace, type VolumeSpaceOptions } from "./volume-space.ts";
 
 export type StorageOptions = Omit<PodStorageOptions, "plugins" | "monitor"> &
   Omit<CsiVolumesOptions, "drivers" | "monitor"> &
   CsiDriversOptions &
-  VolumeInventoryOptions &
+  Omit<VolumeInventoryOptions, "pool"> &
   Omit<
     LocalVolumesOptions,
-    "inventory" | "freezes" | "usersOf" | "pendingUsersOf" | "untrackedClaims" | "paths" | "pool"
+    "inventory" | "freezes" | "usersOf" | "pendingUsersOf" | "untrackedClaims" | "paths" | "pool" | "space"
   > &
   Omit<VolumePathGuardOptions, "monitor"> &
+  Pick<VolumeSpaceOptions, "onRoom"> &
   PodMountsOptions;
 
 export function createStorage(options: StorageOptions) {
@@ -32,15 +34,28 @@ export function createStorage(options: StorageOptions) {
   const monitor = new MountMonitor(options.world.clock, options.host.storage);
   const csi = new CsiVolumes({ ...options, drivers, monitor });
   const paths = new VolumePathGuard({ ...options, monitor });
-  const inventory = new VolumeInventory(options);
   const freezes = new PodFreezeTracker(options.world.clock);
-  const pool: VolumePool = new VolumePool({ ...options, usersOf: (path) => pods.usersOf(path) });
+  const pool: VolumePool = new VolumePool({
+    ...options,
+    usersOf: (path) => pods.usersOf(path),
+    onDamage: () => void inventory.refresh(),
+    makeRoom: (...need) => space.makeRoom(...need),
+  });
+  const inventory: VolumeInventory = new VolumeInventory({ ...options, pool });
+  const space: VolumeSpace = new VolumeSpace({
+    ...options,
+    pool,
+    writers: () => pods.localWriters(),
+    listDirectories: () => inventory.read(),
+    freeDeleted: (name) => local.freeDeleted(name),
+  });
   const local: LocalVolumes = new LocalVolumes({
     ...options,
     inventory,
     freezes,
     paths,
     pool,
+    space,
     isOffline: () => isOffline(options.client),
     usersOf: (path) => pods.usersOf(path),
     pendingUsersOf: (claims) => pods.pendingUsersOf(claims),
@@ -50,5 +65,5 @@ export function createStorage(options: StorageOptions) {
   const plugins = [local, csi, createNfsVolumes(options, monitor), createHostPathPlugin(options, paths)];
   const pods = new PodStorage({ ...options, plugins, monitor });
   const archives = new VolumeArchives({ ...options, storage: pods, local, inventory });
-  return { archives, drivers, csi, local, inventory, freezes, monitor, paths, pods, pool };
+  return { archives, drivers, csi, local, inventory, freezes, monitor, paths, pods, pool, space };
 }

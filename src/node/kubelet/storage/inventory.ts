@@ -13,6 +13,7 @@ import {
   localStorageKinds,
   parseVolumeMetadata,
 } from "./local-directories.ts";
+import type { VolumePool } from "./volume-pool.ts";
 
 export interface VolumeInventoryOptions {
   readonly world: World;
@@ -22,6 +23,7 @@ export interface VolumeInventoryOptions {
   /** The kubelet's state directory. */
   readonly directory: string;
   readonly node: () => Node | undefined;
+  readonly pool: Pick<VolumePool, "whileMounted" | "damageOf">;
 }
 
 /** Polling interval, to detect outside changes to the disk and restores of the store. */
@@ -97,8 +99,12 @@ export class VolumeInventory {
   }
 
   /** Lists volumes first, so that snapshots are dropped if there are too many entries. */
-  async read(): Promise<readonly LocalDirectory[]> {
-    const { host, directory } = this.#options;
+  read(): Promise<readonly LocalDirectory[]> {
+    return this.#options.pool.whileMounted(() => this.#read());
+  }
+
+  async #read(): Promise<readonly LocalDirectory[]> {
+    const { host, directory, pool } = this.#options;
     const directories: LocalDirectory[] = [];
     for (const kind of localStorageKinds) {
       for (const parent of localParentsOf(directory, kind)) {
@@ -107,10 +113,12 @@ export class VolumeInventory {
           if (path !== localPathOf(directory, kind, name) || (await host.storage.isStandIn(path))) continue;
           const label =
             kind === "localVolumes" && (await host.readFile(siblingPath(path, "label"), volumeMetadataBytesMax));
+          const damage = pool.damageOf(path);
           directories.push({
             kind,
             name,
             ...(label && parseVolumeMetadata(label)),
+            ...(damage && { damage }),
             ...(this.#fenced.has(name) && { fenced: true }),
           });
         }

@@ -44,7 +44,7 @@ export const siblingPath = (path: string, what: "partial" | "records" | "removed
 export const isStaleVolumeDirectory = (name: string): boolean =>
   /^\..+\.(partial|records|records\.open|removed|identity\.\d+)$/.test(name);
 
-export type VolumeMetadata = Omit<LocalDirectory, "kind" | "name" | "fenced">;
+export type VolumeMetadata = Omit<LocalDirectory, "kind" | "name" | "damage" | "fenced">;
 
 const text = v.exactOptional(v.string());
 const volumeMetadataSchema = v.object({

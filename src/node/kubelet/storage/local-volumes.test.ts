@@ -42,6 +42,7 @@ function start(users: readonly VolumeConsumer[] = [], options: Partial<LocalVolu
     events,
     freezes,
     pool: { open: async () => {}, reserve: async () => {} },
+    space: { admit: async () => {}, makeRoom: async () => false, deletedBytesOn: async () => 0 },
     nodeName: "n1",
     directory: "/kubelet",
     inventory,

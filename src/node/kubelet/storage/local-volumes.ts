@@ -3,9 +3,9 @@
  * kubelet API.
  */
 import { dirname } from "node:path/posix";
-import { isReplicatedDirectory, type LocalStorageKind, type VolumeCopyRequest } from "#api/index.ts";
+import { isLocalVolume, isReplicatedDirectory, type LocalStorageKind, type VolumeCopyRequest } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { repeat, untilAborted, type World } from "#lib/base/index.ts";
+import { DiskShortageError, repeat, untilAborted, type World } from "#lib/base/index.ts";
 import { podsDirectoryOf, temporaryMountsDirectoryOf } from "../base.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
@@ -28,6 +28,7 @@ import type { LocalCopyPaths, LocalVolumeRestore, ResolvePeer, VolumeArchiveRequ
 import { VolumeLabels } from "./volume-labels.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
 import type { VolumePool } from "./volume-pool.ts";
+import type { VolumeSpace } from "./volume-space.ts";
 import { VolumeTransfers } from "./volume-transfers.ts";
 import { VolumeUsers } from "./volume-users.ts";
 
@@ -41,6 +42,7 @@ export interface LocalVolumesOptions {
   readonly inventory: Pick<VolumeInventory, "publish" | "refresh">;
   readonly freezes: PodFreezeTracker;
   readonly pool: Pick<VolumePool, "open" | "reserve">;
+  readonly space: Pick<VolumeSpace, "admit" | "makeRoom" | "deletedBytesOn">;
   readonly paths: Pick<VolumePathGuard, "admit" | "check" | "accept" | "resolve" | "distrust">;
   /**
    * In offline mode, no directory is created. A PersistentVolume that looks new in the offline cache may have been used
@@ -95,7 +97,8 @@ export class LocalVolumes implements VolumePlugin {
   }
 
   setUp(request: VolumeRequest): Promise<ReadyVolume> | undefined {
-    return this.mounts.setUp(request);
+    if (!request.persistent || !isLocalVolume(request.persistent)) return undefined;
+    return this.#options.space.admit(request).then(() => this.mounts.setUp(request)!);
   }
 
   /**
@@ -155,7 +158,7 @@ export class LocalVolumes implements VolumePlugin {
       await this.#openPoolFor(name);
       if (isReplicatedDirectory(name) && fill.sizeBytes > 0) await this.#options.pool.reserve(fill.sizeBytes);
       await this.#options.paths.accept(path);
-      const parent = await host.storage.beginFill(fill);
+      const parent = await this.withRoom(path, "a restore", () => host.storage.beginFill(fill));
       if (parent === undefined) return;
       try {
         await write(`${parent}/${fill.inner}`, until);
@@ -184,6 +187,27 @@ export class LocalVolumes implements VolumePlugin {
     const check = () => pool.reserve(0).catch((error: unknown) => transfer.abort(error));
     const cancel = isReplicatedDirectory(name) ? repeat(world.clock, poolCheckMs, check) : undefined;
     return { [Symbol.dispose]: () => cancel?.() };
+  }
+
+  /**
+   * Repeats `write` for as long as the disk of `path` is too full for it, and files of deleted claims can be freed.
+   *
+   * @param purpose completes "to make room for"
+   */
+  async withRoom<T>(path: string, purpose: string, write: () => Promise<T>): Promise<T> {
+    for (let directoriesMin = 1; ; directoriesMin *= 2) {
+      try {
+        return await write();
+      } catch (error) {
+        if (!(error instanceof DiskShortageError)) throw error;
+        if (!(await this.#options.space.makeRoom(path, error.missingBytes, purpose, directoriesMin))) throw error;
+      }
+    }
+  }
+
+  /** The space on the disk of `path` that deleted claims give up when it is needed. */
+  deletedBytesOn(path: string): Promise<number> {
+    return this.#options.space.deletedBytesOn(path);
   }
 
   async #openPoolFor(name: string): Promise<void> {
@@ -274,7 +298,9 @@ export class LocalVolumes implements VolumePlugin {
     await this.#recovered;
     const resolved = await this.resolveSources(directories, { allowsImport: isSnapshotOnly });
     const mounting = [...resolved.flatMap(({ from }) => usersOf(from)), ...pending];
-    await copyAtOneInstant(this.#options, { directories: resolved, mounting, writers, isSnapshotOnly }, signal);
+    await this.withRoom(directories[0]!.to, "a backup, snapshot or clone", () =>
+      copyAtOneInstant(this.#options, { directories: resolved, mounting, writers, isSnapshotOnly }, signal),
+    );
   }
 
   /**

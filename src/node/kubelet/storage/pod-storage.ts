@@ -7,6 +7,7 @@ import {
   claimUsersOf,
   isBoundTo,
   isControlledBy,
+  isLocalVolume,
   isReason,
   localVolumeDriver,
   nodePredicateFromSelector,
@@ -52,6 +53,14 @@ export interface VolumeConsumer {
   readonly pod: Pod;
   readonly claim: PersistentVolumeClaim | undefined;
   readonly readOnly: boolean;
+}
+
+/** A pod for which a local volume is set up for writing. */
+export interface LocalVolumeWriter extends Pick<ReadyVolume, "path" | "usage"> {
+  readonly pod: Pod;
+  /** `namespace/name`. */
+  readonly claim: string;
+  readonly capacityBytes: number;
 }
 
 interface Entry {
@@ -146,6 +155,16 @@ export class PodStorage {
       if (entry === undefined) return [];
       return [{ pod: entry.pod, claim: this.#claimOf(entry.pod, entry.volume), readOnly: entry.ready.readOnly }];
     });
+  }
+
+  localWriters(): readonly LocalVolumeWriter[] {
+    return [...this.#pods.values()].flatMap((entries) =>
+      [...entries.values()].flatMap(({ pod, volume, ready, persistent, sizeBytes }) => {
+        if (!persistent || !isLocalVolume(persistent) || ready.readOnly) return [];
+        const claim = `${pod.metadata.namespace}/${claimNameOf(pod, volume)}`;
+        return [{ pod, claim, capacityBytes: sizeBytes, path: ready.path, usage: () => ready.usage() }];
+      }),
+    );
   }
 
   /**

@@ -24,8 +24,6 @@ export interface PoolCondition {
   readonly hasImage: boolean;
   readonly fault: PoolFault | undefined;
   readonly volumes: readonly UsedPoolVolume[];
-  /** By the path of the subvolume. */
-  readonly damage: ReadonlyMap<string, readonly DamagedFile[]>;
 }
 
 const faults = {
@@ -36,11 +34,10 @@ const faults = {
 } as const;
 
 const nameLengthMax = 100;
+const damageLengthMax = 1024;
 
-export function poolProblemsOf(pool: PoolCondition): readonly ComponentProblem[] {
-  const claimed = pool.volumes.filter(isClaimed);
-  return [...(pool.fault ? [faultProblemOf(pool, pool.fault, claimed)] : []), ...damageProblemsOf(pool, claimed)];
-}
+export const poolProblemsOf = (pool: PoolCondition): readonly ComponentProblem[] =>
+  pool.fault ? [faultProblemOf(pool, pool.fault, pool.volumes.filter(isClaimed))] : [];
 
 export const describePoolFault = ({ type, cause }: PoolFault): string =>
   `the pool of replicated volumes ${faults[type].state}${cause ? `: ${cause}` : ""}`;
@@ -76,24 +73,20 @@ function faultProblemOf(
   return pods.size === 0 ? { code, detail } : { code, detail, remedy };
 }
 
-function damageProblemsOf(
-  { paths, damage }: PoolCondition,
-  claimed: readonly PoolVolume[],
+/** `damage` is keyed by the path of the subvolume. */
+export function damageProblemsOf(
+  volumes: readonly PoolVolume[],
+  damage: ReadonlyMap<string, readonly DamagedFile[]>,
 ): readonly ComponentProblem[] {
-  const volumes = claimed.filter(({ path }) => damage.has(path));
-  const filesOf = (path: string) => nameSome(damage.get(path)!.map(displayNameOf));
-  // A volume's own snapshots share its damage.
-  const others = [...damage.keys()]
-    .filter((path) => !volumes.some((each) => each.path === path))
-    .filter((path) => volumes.length === 0 || !path.startsWith(`${paths.root}/sent/`))
-    // The generation of a copy changes with each cycle.
-    .map((path) => (/^\/(sent|received)\//.test(path.slice(paths.root.length)) ? path.replace(/\/[^/]+$/, "") : path));
-  const detail = volumes.map((each) => `claim ${claimOf(each)}: ${filesOf(each.path)}`).join("; ");
-  return [
-    ...(volumes.length > 0 ? [{ code: "VolumeDamaged", detail } as const] : []),
-    ...(others.length > 0 ? [{ code: "VolumeCopyDamaged", detail: nameSome(others) } as const] : []),
-  ];
+  const parts = Array.from(damage, ([path, files]) => {
+    const claim = volumes.find((each) => each.path === path)?.label.claim;
+    return `${path}${claim ? ` (claim ${claim})` : ""}: ${describeDamage(files)}`;
+  });
+  return parts.length === 0 ? [] : [{ code: "VolumePoolDamaged", detail: parts.join("; ") }];
 }
+
+export const describeDamage = (files: readonly DamagedFile[]): string =>
+  nameSome(files.map(displayNameOf)).slice(0, damageLengthMax);
 
 /** A tenant chooses the name. */
 const displayNameOf = ({ path }: DamagedFile): string =>

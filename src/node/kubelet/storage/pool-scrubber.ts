@@ -1,7 +1,7 @@
 /** Scrubs the pool when it is due or btrfs counts an error, and keeps track of the subvolumes that have unreadable files. */
 import { basename, dirname } from "node:path/posix";
 import * as v from "valibot";
-import { equalJson, errorMessage, Semaphore, type World } from "#lib/base/index.ts";
+import { equalJson, Semaphore, type World } from "#lib/base/index.ts";
 import { type Infer, tryDecodeJson } from "#lib/base/schema/index.ts";
 import type { KubeletHost } from "../host.ts";
 import { isVolumeDirectoryName, localDirectories } from "./local-directories.ts";
@@ -11,6 +11,8 @@ export interface PoolScrubberOptions {
   readonly world: World;
   readonly host: KubeletHost;
   readonly paths: PoolPaths;
+  /** Called when `damage` has changed. */
+  readonly onDamage?: () => void;
 }
 
 const recordSchema = v.object({
@@ -46,7 +48,6 @@ export class PoolScrubber {
   #isBusy = false;
   #background: AbortController | undefined;
   #next: Promise<void> | undefined;
-  #failure: string | undefined;
 
   constructor(options: PoolScrubberOptions) {
     this.#options = options;
@@ -56,11 +57,6 @@ export class PoolScrubber {
   get damage(): ReadonlyMap<string, readonly DamagedFile[]> {
     const { root } = this.#options.paths;
     return new Map(Object.entries(this.#record.damage).map(([path, files]) => [`${root}/${path}`, files]));
-  }
-
-  /** Why the last scrub has failed. */
-  get failure(): string | undefined {
-    return this.#failure;
   }
 
   /** A pool without a record is new, or has never been scrubbed. */
@@ -113,7 +109,7 @@ export class PoolScrubber {
     const { clock, log } = this.#options.world;
     this.#isBusy = true;
     await this.#turn.run(work).catch((error: unknown) => {
-      log.debug("failed to check the pool for damage", { error });
+      if (!this.#stopped.signal.aborted) log.warn("failed to check the pool for damage", { error });
       this.#restsUntilMs = Math.max(this.#restsUntilMs, clock.monotonicMs() + rest.msMin);
     });
     this.#isBusy = false;
@@ -136,12 +132,10 @@ export class PoolScrubber {
       this.#record = { dueAtMs, errors: isIntact ? before : host.storage.poolState(paths).errors, damage };
       this.#restsUntilMs = isIntact && pace === "background" ? 0 : this.#restAfter(startMs);
       this.#checked.clear();
-      this.#failure = undefined;
       if (!isIntact) world.log.error("found unreadable data in the pool", { subvolumes: Object.keys(damage).join() });
       await this.#save();
     } catch (error) {
       if (yielded.signal.aborted) return;
-      this.#failure = errorMessage(error);
       this.#restsUntilMs = this.#restAfter(startMs);
       throw error;
     } finally {
@@ -155,7 +149,7 @@ export class PoolScrubber {
   }
 
   async #findAll(): Promise<ScrubRecord["damage"]> {
-    const damage: ScrubRecord["damage"] = {};
+    const damage: Record<string, readonly DamagedFile[]> = {};
     for (const parent of await this.#parents()) {
       const seen = new Set<string>();
       for (let listings = 0, isComplete = false; !isComplete && listings < listingsMax; listings++) {
@@ -164,7 +158,7 @@ export class PoolScrubber {
           seen.add(subvolume);
           const files = await this.#find(subvolume);
           if (files === undefined) isComplete = false;
-          else if (files.length > 0) damage[subvolume] = [...files];
+          else if (files.length > 0) damage[subvolume] = files;
         }
       }
     }
@@ -181,7 +175,7 @@ export class PoolScrubber {
     const isRecheckDue = world.clock.monotonicMs() >= this.#recheckAtMs;
     if (isRecheckDue) this.#recheckAtMs = world.clock.monotonicMs() + recheckMs;
     const present = (await Promise.all((await this.#parents()).map((parent) => this.#list(parent)))).flat();
-    const damage: ScrubRecord["damage"] = {};
+    const damage: Record<string, readonly DamagedFile[]> = {};
     let hasRead = false;
     for (const subvolume of present) {
       const isCurrent = this.#checked.has(subvolume) && !(isRecheckDue && known[subvolume]);
@@ -190,7 +184,7 @@ export class PoolScrubber {
       const files = suspects.length > 0 ? await this.#find(subvolume, suspects) : known[subvolume];
       // Its successor is not in the listing, so the next call starts over.
       if (files === undefined && suspects.length > 0) return;
-      if (files?.length) damage[subvolume] = [...files];
+      if (files?.length) damage[subvolume] = files;
     }
 
     // A file that is gone may only have been renamed, or have more damage further on.
@@ -225,6 +219,7 @@ export class PoolScrubber {
   async #save(): Promise<void> {
     const record = this.#record;
     if (equalJson(record, this.#saved)) return;
+    if (!equalJson(record.damage, this.#saved?.damage ?? {})) this.#options.onDamage?.();
     await this.#options.host.writeFile(this.#recordPath, JSON.stringify(record), 0o600);
     this.#saved = record;
   }

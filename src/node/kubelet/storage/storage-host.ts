@@ -128,6 +128,10 @@ export interface StorageHost {
   discardHostPathRestore(stage: string): Promise<void>;
   /** Removes a volume, or an incomplete copy. Does nothing for a missing path. */
   removeLocal(path: string): Promise<void>;
+  /** Resolves once what was removed in the directory counts as free space. */
+  awaitFreedSpace(directory: string): Promise<void>;
+  /** For a path on the node's own disks, which need not exist. */
+  diskRoom(path: string): DiskRoom;
   /** Thaws the pods, and removes the leftovers of interrupted copies and deletions. */
   removeLeftovers(paths: readonly string[], podUids: readonly string[]): Promise<void>;
 }
@@ -215,6 +219,12 @@ export interface Disk {
   readonly options: readonly string[];
   /** Whether a blank device may be formatted. */
   readonly mayFormat: boolean;
+}
+
+export interface DiskRoom {
+  /** What can be written before the node comes close to evicting pods. May be negative. */
+  readonly roomBytes: number;
+  readonly totalBytes: number;
 }
 
 export interface PoolPaths {

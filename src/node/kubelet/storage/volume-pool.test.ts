@@ -133,20 +133,34 @@ describe("damage", () => {
     }
     expect(scrubs).toHaveBeenCalledTimes(2);
     expect(pool.damaged).toEqual([`${copy}/01`]);
-    expect(pool.problems).toEqual([{ code: "VolumeCopyDamaged", detail: copy }]);
   });
 
-  test("in a volume is found once a read has failed, and is a problem until the file is replaced", async () => {
+  test("in a volume is found once a read has failed, and is reported until the file is replaced", async () => {
     const { world, host, pool, addVolume } = setUp();
-    const rows = `${addVolume("db")}/rows`;
+    const path = addVolume("db");
+    const rows = `${path}/rows`;
     await pool.open();
     host.damageFile(rows);
     await expect(host.readFile(rows)).rejects.toThrow("EIO");
     await world.advance(2_000);
-    expect(pool.problems).toEqual([{ code: "VolumeDamaged", detail: 'claim shop/db: "rows"' }]);
+    expect(pool.damageOf(path)).toBe('"rows"');
     host.put(rows, "2");
     await world.advance(35_000);
-    expect(pool.problems).toEqual([]);
+    expect(pool.damaged).toEqual([]);
+  });
+
+  test("that nothing has read yet fails a check", async () => {
+    const { host, pool, addVolume } = setUp();
+    expect(await pool.check(5_000)).toBeUndefined();
+    const path = addVolume("db");
+    await pool.open();
+    expect(await pool.check(5_000)).toEqual({ problems: [], isComplete: true });
+    host.damageFile(`${path}/rows`);
+    host.pool.roomBytes = 0;
+    expect((await pool.check(5_000))!.problems).toMatchObject([
+      { code: "VolumePoolFull" },
+      { code: "VolumePoolDamaged", detail: `${path} (claim shop/db): "rows"` },
+    ]);
   });
 
   test("passes to a copy that builds on a damaged one, and ends with a whole new copy", async () => {
@@ -170,7 +184,7 @@ describe("damage", () => {
     host.put(`${path}/old`, host.files.get(`${path}/rows`));
     host.put(`${path}/rows`, undefined);
     await world.advance(70_000);
-    expect(pool.problems).toEqual([{ code: "VolumeDamaged", detail: 'claim shop/db: "old"' }]);
+    expect(pool.damageOf(path)).toBe('"old"');
   });
 });
 

@@ -1,13 +1,20 @@
 /** Opens the btrfs pool of replicated volumes on first use, keeps it at the right size, and watches its health. */
 import { basename } from "node:path/posix";
 import type { ComponentProblem } from "#api/problems/index.ts";
-import { type Cancel, errorMessage, formatBytes, repeat, Semaphore, type World } from "#lib/base/index.ts";
+import { type Cancel, errorMessage, formatBytes, raceTimeout, repeat, Semaphore, type World } from "#lib/base/index.ts";
 import type { KubeletHost } from "../host.ts";
 import { isVolumeDirectoryName, localDirectories, poolPathsOf } from "./local-directories.ts";
 import type { VolumeConsumer } from "./pod-storage.ts";
-import { describePoolFault, type PoolFault, poolProblemsOf, type PoolVolume } from "./pool-problems.ts";
+import {
+  damageProblemsOf,
+  describeDamage,
+  describePoolFault,
+  type PoolFault,
+  poolProblemsOf,
+  type PoolVolume,
+} from "./pool-problems.ts";
 import { PoolScrubber } from "./pool-scrubber.ts";
-import { planPoolShrink, planPoolSize, poolRoomOf } from "./pool-size.ts";
+import { planPoolShrink, planPoolSize, poolBytesMin, poolRoomOf } from "./pool-size.ts";
 import type { PoolPaths, PoolSize, PoolState } from "./storage-host.ts";
 import { VolumeLabels } from "./volume-labels.ts";
 
@@ -18,6 +25,15 @@ export interface VolumePoolOptions {
   readonly directory: string;
   /** Returns the pods for which a directory is set up. */
   readonly usersOf: (path: string) => readonly VolumeConsumer[];
+  readonly onDamage?: () => void;
+  /** Frees space below `path` for a copy, and returns whether it has freed any. */
+  readonly makeRoom?: (path: string, missingBytes: number, purpose: string) => Promise<boolean>;
+}
+
+export interface PoolCheck {
+  readonly problems: readonly ComponentProblem[];
+  /** False if the scrub has not finished in time. It continues. */
+  readonly isComplete: boolean;
 }
 
 /** What the kubelet's extensions may do with the pool. */
@@ -35,6 +51,8 @@ const shrinkDelayMs = 60_000;
 const shrinkRetryMs = 10 * 60_000;
 /** Copies leave this much to the volumes that are in use. */
 const volumeReserveBytes = 2 ** 29;
+/** A volume that is over its claim leaves this much, so that it stops no copies. */
+const claimReserveBytes = volumeReserveBytes + 2 ** 27;
 const fullBytes = 2 ** 28;
 /** Writes fail for good, and not in passing, if they have failed this long without a pause. */
 const failing = { msMin: 5_000, pauseMsMax: 60_000 };
@@ -48,6 +66,7 @@ export class VolumePool {
   readonly #options: VolumePoolOptions;
   readonly #scrubber: PoolScrubber;
   readonly #turn = new Semaphore(1);
+  readonly #mounted = new Semaphore(1);
   #opened: Promise<void> | undefined;
   #cancels: readonly Cancel[] = [];
   #isStopped = false;
@@ -60,7 +79,9 @@ export class VolumePool {
   #stateFailure: string | undefined;
   #growthFailure: { readonly message: string; readonly retryAtMs: number } | undefined;
   #remountFailure: { readonly message: string; readonly retryAtMs: number } | undefined;
-  #shrinkAtMs: number | undefined;
+  /** Since when the image has been larger than it needs to be. */
+  #spareSinceMs: number | undefined;
+  #shrinkRetryAtMs = 0;
   #isAdjusting = false;
 
   constructor(options: VolumePoolOptions) {
@@ -88,7 +109,6 @@ export class VolumePool {
       hasImage: this.#state?.image !== undefined,
       fault: this.#fault ?? (isNearlyFull ? { type: "full", cause: this.#growthFailure?.message } : undefined),
       volumes: this.#volumes.map((volume) => ({ ...volume, pods: usersOf(volume.path).map(({ pod }) => pod) })),
-      damage: this.#scrubber.damage,
     });
   }
 
@@ -117,6 +137,9 @@ export class VolumePool {
   async reserve(bytes: number): Promise<void> {
     await this.open();
     await this.#turn.run(() => this.#resizeFor(bytes));
+    const missingBytes = bytes + volumeReserveBytes - this.#roomBytes;
+    if (missingBytes > 0 && (await this.#options.makeRoom?.(this.paths.root, missingBytes, "a copy of a volume")))
+      await this.#turn.run(() => this.#resizeFor(bytes));
     if (this.#roomBytes - bytes < volumeReserveBytes)
       throw new PoolFullError(
         `the pool of replicated volumes has only ${formatBytes(Math.max(0, this.#roomBytes))} free; free up space on its disk`,
@@ -134,11 +157,50 @@ export class VolumePool {
     if (this.#state?.isReadOnly) throw new Error(`${this.fault}; run "agent status" for next steps`);
   }
 
+  /** Returns what volumes may still write beyond their claims. Infinite without a pool. */
+  measureSpareBytes(): number {
+    if (this.#state) this.#observe();
+    return this.#roomBytes - claimReserveBytes;
+  }
+
+  /** Whether freeing files in the pool can return space to its disk. */
+  get canShrink(): boolean {
+    return (this.#state?.image?.backedBytes ?? Infinity) > poolBytesMin;
+  }
+
+  /** Returns the unused space to the disk without the usual delay. Never rejects. */
+  async shrinkNow(): Promise<void> {
+    if (!this.#state?.image) return;
+    while (await this.#turn.run(() => this.#shrink(0)));
+  }
+
   /** Verifies all data in the pool, and updates `damaged`. Rejects if the pool is read-only. */
   async scrub(): Promise<void> {
     await this.open();
     await this.#scrubber.scrub();
     await this.#listVolumes();
+  }
+
+  /** Scrubs the pool for `agent check`. Returns undefined if this node has none. */
+  async check(timeMsMax: number): Promise<PoolCheck | undefined> {
+    if (this.#state) this.#observe();
+    else if (this.#mountFailure === undefined) return undefined;
+    const canScrub = this.#state !== undefined && !this.#state.isReadOnly && this.#stateFailure === undefined;
+    const isComplete =
+      !canScrub ||
+      (await raceTimeout(this.#options.world.clock, timeMsMax, { result: this.scrub().then(() => true), late: false }));
+    return { problems: [...this.problems, ...damageProblemsOf(this.#volumes, this.#scrubber.damage)], isComplete };
+  }
+
+  /** Names the unreadable files in a subvolume. */
+  damageOf(path: string): string | undefined {
+    const files = this.#scrubber.damage.get(path);
+    return files && describeDamage(files);
+  }
+
+  /** The pool is not mounted again during `action`, which would find it empty. */
+  whileMounted<T>(action: () => Promise<T>): Promise<T> {
+    return this.#mounted.run(action);
   }
 
   /** Like `damaged`, but exact for the subvolumes that exist at the call. Free while no damage is known. */
@@ -191,7 +253,7 @@ export class VolumePool {
     this.#isAdjusting = true;
     const adjust = async (): Promise<void> => {
       if (state.isReadOnly) return this.#remount();
-      if (!(await this.#resizeFor(0))) await this.#shrink();
+      if (!(await this.#resizeFor(0))) await this.#shrink(shrinkDelayMs);
     };
     void this.#turn.run(adjust).finally(() => (this.#isAdjusting = false));
   }
@@ -248,20 +310,25 @@ export class VolumePool {
       const message = this.#growthFailure?.message ?? errorMessage(error);
       this.#growthFailure = { message, retryAtMs: clock.monotonicMs() + retryMs };
     }
-    if (size && size.backedBytes > state.image.backedBytes) this.#shrinkAtMs = undefined;
+    if (size && size.backedBytes > state.image.backedBytes) this.#spareSinceMs = undefined;
     return Boolean(size);
   }
 
-  async #shrink(): Promise<void> {
+  /** Never rejects. Returns whether the image has become smaller. */
+  async #shrink(delayMs: number): Promise<boolean> {
     const { clock, log } = this.#options.world;
-    const state = this.#state;
-    const size = state?.image && planPoolShrink(state.image, this.#demandOf(state, 0));
-    this.#shrinkAtMs = size && (this.#shrinkAtMs ?? clock.monotonicMs() + shrinkDelayMs);
-    if (!size || clock.monotonicMs() < this.#shrinkAtMs!) return;
+    const nowMs = clock.monotonicMs();
+    const state = this.#observe();
+    if (!state?.image || state.isReadOnly || nowMs < this.#shrinkRetryAtMs) return false;
+    const size = planPoolShrink(state.image, this.#demandOf(state, 0));
+    this.#spareSinceMs = size && (this.#spareSinceMs ?? nowMs);
+    if (!size || nowMs - this.#spareSinceMs! < delayMs) return false;
     await this.#resize(size).catch((error: unknown) => {
       log.warn("failed to return the pool's free space to the disk", { error });
-      this.#shrinkAtMs = clock.monotonicMs() + shrinkRetryMs;
     });
+    const hasShrunk = this.#state!.image!.backedBytes < state.image.backedBytes;
+    if (!hasShrunk) this.#shrinkRetryAtMs = clock.monotonicMs() + shrinkRetryMs;
+    return hasShrunk;
   }
 
   async #resize(size: PoolSize): Promise<void> {
@@ -282,7 +349,7 @@ export class VolumePool {
       return;
     }
     if (world.clock.monotonicMs() < (this.#remountFailure?.retryAtMs ?? 0)) return;
-    await (this.#opened = host.storage.remountPool(this.paths).then(
+    await (this.#opened = this.whileMounted(() => host.storage.remountPool(this.paths)).then(
       () => {
         world.log.info("mounted the pool again after an error");
         this.#remountFailure = this.#failedWrites = undefined;

@@ -24,6 +24,7 @@ export interface VolumeTransfersOptions {
   readonly volumes: {
     readonly recovered: Promise<void>;
     guardPool(name: string, transfer: AbortController): Disposable;
+    withRoom(path: string, purpose: string, write: () => Promise<void>): Promise<void>;
   };
 }
 
@@ -58,7 +59,8 @@ export class VolumeTransfers {
       const full = new AbortController();
       using _guard = volumes.guardPool(name, full);
       const until = AbortSignal.any([signal, full.signal]);
-      await host.storage.receiveLocal({ ...transfer, ...(await reachPeer(from)) }, until).catch((error: unknown) => {
+      const receive = async () => host.storage.receiveLocal({ ...transfer, ...(await reachPeer(from)) }, until);
+      await volumes.withRoom(to, "a move", receive).catch((error: unknown) => {
         full.signal.throwIfAborted();
         throw error;
       });

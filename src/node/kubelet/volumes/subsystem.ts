@@ -21,7 +21,8 @@ import type { VolumeInventory } from "../storage/inventory.ts";
 import type { LocalVolumes, LocalVolumesOptions } from "../storage/local-volumes.ts";
 import type { MountMonitor } from "../storage/mount-monitor.ts";
 import type { PodStorage } from "../storage/pod-storage.ts";
-import type { SharedVolumePool } from "../storage/volume-pool.ts";
+import type { SharedVolumePool, VolumePool } from "../storage/volume-pool.ts";
+import type { VolumeSpace } from "../storage/volume-space.ts";
 import { CertificateSources } from "./certificate-sources.ts";
 import { createConfigMapSecretCache, type ConfigMapSecretCache } from "./configmaps-and-secrets.ts";
 import { createVolumeManager, type VolumeManager } from "./volume-manager.ts";
@@ -36,6 +37,8 @@ export interface VolumeSubsystem extends Disposable {
   readonly references: ConfigMapSecretCache;
   readonly localVolumes: LocalVolumes;
   readonly pool: SharedVolumePool;
+  readonly space: Pick<VolumeSpace, "start" | "reclaim">;
+  readonly checkPool: VolumePool["check"];
   readonly listDirectories: VolumeInventory["read"];
   readonly inventory: Pick<VolumeInventory, "confirmFences" | "withdrawFences">;
   readonly volumeArchives: VolumeArchives;
@@ -127,6 +130,7 @@ export function createVolumeSubsystem(
     workerPodOf,
     runtime: base.runtime,
     onUsable: onChange,
+    onRoom: onChange,
     onInUseChanged: node.refresh,
   });
   node.follow({ volumesInUse: () => storage.csi.inUse });
@@ -184,6 +188,8 @@ export function createVolumeSubsystem(
     references,
     localVolumes: storage.local,
     pool: storage.pool,
+    space: storage.space,
+    checkPool: (timeMsMax) => storage.pool.check(timeMsMax),
     inventory: storage.inventory,
     listDirectories: () => storage.inventory.read(),
     volumeArchives: storage.archives,
@@ -203,6 +209,7 @@ export function createVolumeSubsystem(
     problems: () => [
       ...storage.paths.problems,
       ...storage.pool.problems,
+      ...storage.space.problems,
       ...views.problems,
       ...storage.csi.problems,
       ...storage.monitor.problems,
@@ -232,6 +239,7 @@ export function createVolumeSubsystem(
         storage.monitor,
         storage.paths,
         storage.pool,
+        storage.space,
         drivers,
         claims,
         devicePlugins,

@@ -24,6 +24,7 @@ import { resticInstallHint } from "#features/backup/restic/index.ts";
 import { findRestic } from "#features/backup/restic/io.ts";
 import { errorMessage, lookupTable } from "#lib/base/index.ts";
 import { highestMappedId, hostUserNamespace, isClockSynchronized } from "#lib/linux/io.ts";
+import { poolPathsOf } from "#node/kubelet/index.ts";
 import { probeNftables } from "#node/proxy/io.ts";
 import { detectAppArmor } from "#node/runtime/io.ts";
 import { hostMemoryBytes } from "#lib/base/io.ts";
@@ -31,6 +32,7 @@ import { netfilterBatchBytesMax } from "#lib/netlink/index.ts";
 import { checkDisk, checkFsyncLatency } from "./disk.ts";
 import { checkFiles } from "./files.ts";
 import { checkImages } from "./images.ts";
+import { checkPool } from "./pool.ts";
 import { checkStore } from "./store.ts";
 import { checkTestContainer } from "./test-container/check.ts";
 
@@ -58,6 +60,10 @@ export const machineChecks = lookupTable<Check<MachineCheckContext>>({
   restic: checkRestic,
   files: ({ config, node }) => (node === "new" ? [] : checkFiles(config.dataDirectory, node)),
   images: checkImagesBriefly,
+  pool: ({ config, node }) =>
+    node === "running" && existsSync(poolPathsOf(dataPaths(config.dataDirectory).kubelet).root)
+      ? checkPool(config.dataDirectory)
+      : [],
   store: ({ config, node }) => (node === "running" ? checkStore(config.dataDirectory) : []),
 });
 

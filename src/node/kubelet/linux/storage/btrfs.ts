@@ -1,6 +1,7 @@
 /** Subvolumes, snapshots and qgroups (linux/btrfs.h). */
 import { existsSync, readdirSync, readFileSync, realpathSync, statfsSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path/posix";
+import { isReplicatedDirectory } from "#api/index.ts";
 import { hostUserNamespace, mountPointsBelowSync } from "#lib/linux/io.ts";
 import { ioctlDirectory, withDirectoryFd } from "./directory-calls.ts";
 import { noQuotasInContainer } from "./project-quotas.ts";
@@ -136,7 +137,10 @@ export function limitSubvolume(path: string, sizeBytes: number): string | undefi
   // struct btrfs_ioctl_qgroup_limit_args. qgroup 0 means the subvolume's own.
   const limit = BigInt64Array.of(0n, limitReferenced, BigInt(sizeBytes), 0n, 0n, 0n);
   const isSet = ioctlDirectory(path, requests.limit, new Uint8Array(limit.buffer), ["ENOTCONN", "EPERM"]);
-  return isSet ? undefined : 'quotas are off; run "btrfs quota enable" for the file system of the data directory';
+  if (isSet) return undefined;
+  return isReplicatedDirectory(basename(path))
+    ? "the pool of replicated volumes has no quotas, which would slow down its snapshots"
+    : 'quotas are off; run "btrfs quota enable" for the file system of the data directory';
 }
 
 /** Builds a `struct btrfs_ioctl_vol_args`. */

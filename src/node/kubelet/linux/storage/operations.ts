@@ -3,7 +3,7 @@
  * command-line arguments are visible to other users. It prints JSON lines, the last of which is the result.
  */
 import { writeSync } from "node:fs";
-import { errorMessage } from "#lib/base/index.ts";
+import { DiskShortageError, errorMessage } from "#lib/base/index.ts";
 import { processControl, setOomScoreAdj, unmountTree } from "#lib/linux/io.ts";
 import { PR, signals } from "#lib/linux/index.ts";
 import { InconsistentCopyError } from "../../storage/storage-host.ts";
@@ -28,7 +28,7 @@ import { mountNfs } from "./mount-nfs.ts";
 import { pathOperations } from "./path-operations.ts";
 import { directoryFingerprintOf, mountIdleVolumes } from "./idle-volumes.ts";
 import { findDamage, scrubPool } from "./pool-damage.ts";
-import { openPool, remountPool, resizePool } from "./pool.ts";
+import { awaitFreedSpace, openPool, remountPool, resizePool } from "./pool.ts";
 import { bindMountResolvedPath } from "./symlinks.ts";
 
 export const storageOperations = {
@@ -56,6 +56,7 @@ export const storageOperations = {
   commitHostPathRestore,
   discardHostPathRestore,
   removeLocal: removeLocalVolume,
+  awaitFreedSpace,
   removeLeftovers: removeStaleVolumeDirectories,
 };
 
@@ -64,7 +65,7 @@ export type StorageOperations = typeof storageOperations;
 export type StorageOperationReport =
   | { readonly isFrozen: boolean }
   | { readonly result?: unknown }
-  | { readonly error: string; readonly isInconsistent: boolean };
+  | { readonly error: string; readonly isInconsistent: boolean; readonly missingBytes?: number | undefined };
 
 /** Only `copyLocal` freezes pods, so only it receives `onFreeze`. */
 export function callStorageOperation(
@@ -93,7 +94,11 @@ export async function runStorageOperation([name = "", argument = ""]: readonly s
       ),
     });
   } catch (error) {
-    report({ error: errorMessage(error), isInconsistent: error instanceof InconsistentCopyError });
+    report({
+      error: errorMessage(error),
+      isInconsistent: error instanceof InconsistentCopyError,
+      missingBytes: error instanceof DiskShortageError ? error.missingBytes : undefined,
+    });
   }
 }
 

@@ -73,7 +73,7 @@ describe.skipIf(cannotRun(noRoot, noBtrfs))("a pool", () => {
       printf T | dd of=pool.img bs=1 seek=$at conv=notrunc,fsync`);
       await pool.scrub();
       expect(pool.damaged).toEqual([`${directory}/${copies}/01`, `${directory}/${volume}`]);
-      expect(pool.problems[0]).toEqual({ code: "VolumeDamaged", detail: 'claim shop/db: "ä/rows"' });
+      expect(pool.damageOf(`${directory}/${volume}`)).toBe('"ä/rows"');
 
       await sh(
         `btrfs subvolume snapshot -r ${copies}/01 ${copies}/02; btrfs subvolume delete ${copies}/01; echo new > ${volume}/ä/rows`,

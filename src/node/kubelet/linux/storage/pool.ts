@@ -26,17 +26,19 @@ import {
   renameDurablySync,
   reservesOn,
   runProgram,
+  statFileSystem,
 } from "#lib/base/io.ts";
 import { findHostProgram, hostSearchPath, hostUserNamespace, mountPointsBelowSync } from "#lib/linux/io.ts";
 import { localDirectories } from "../../storage/local-directories.ts";
 import { poolBytesMin } from "../../storage/pool-size.ts";
-import type { PoolPaths, PoolSize, PoolState } from "../../storage/storage-host.ts";
+import type { DiskRoom, PoolPaths, PoolSize, PoolState } from "../../storage/storage-host.ts";
 import { destroySubvolume, deviceErrorsOf, freeBytesOf, isBtrfs, isSubvolume } from "./btrfs.ts";
 
 /** A discard would return the preallocated blocks to the host. */
 const mountOptions = "loop,noatime,nodiscard";
 /** The disk allocates some blocks for the image's own metadata. */
 const overheadBytesMax = 2 ** 27;
+const xfsMagic = 0x58465342;
 
 /** Returns what this node lacks for a pool, and what to do. */
 export function poolBlocker(): string | undefined {
@@ -65,6 +67,21 @@ export function poolStateOf({ root, image }: PoolPaths, reserves: readonly DiskR
       diskRoomBytes: diskRoomBytes(parent, reserves),
     },
   };
+}
+
+export function diskRoomOf(path: string, reserves: readonly DiskReserve[]): DiskRoom {
+  const { blocks, bavail, bsize } = statFileSystem(path);
+  const unflushedBytes = existsSync(path) && isBtrfs(path) ? bavail * bsize - freeBytesOf(path) : 0;
+  return { roomBytes: diskRoomBytes(path, reserves) - unflushedBytes, totalBytes: blocks * bsize };
+}
+
+/** btrfs frees a deleted subvolume in the background, and XFS a deleted file. */
+export async function awaitFreedSpace(directory: string): Promise<void> {
+  if (isBtrfs(directory) && findHostProgram("btrfs")) {
+    await run("btrfs", "filesystem", "sync", directory);
+    await run("btrfs", "subvolume", "sync", directory);
+  }
+  if (isBtrfs(directory) || statfsSync(directory).type === xfsMagic) await run("sync", "--file-system", directory);
 }
 
 function isReadOnly(path: string): boolean {

@@ -1,7 +1,14 @@
 /** The Linux implementation of StorageHost. Every call that can block on a file system runs in a child process. */
 import { mkdir, readdir, rmdir, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path/posix";
-import { type DiskReserve, isWithin, KeyedLock, linesOf, streamFromChunks } from "#lib/base/index.ts";
+import {
+  type DiskReserve,
+  DiskShortageError,
+  isWithin,
+  KeyedLock,
+  linesOf,
+  streamFromChunks,
+} from "#lib/base/index.ts";
 import type { MountEntry } from "#lib/linux/index.ts";
 import { locatePaths, mountPointsBelow, pathsOnRemoteFileSystems, makeMountShared } from "#lib/linux/io.ts";
 import type { KubeletHost } from "../../host.ts";
@@ -15,7 +22,7 @@ import { findMountSource } from "./identities.ts";
 import type { StorageOperations, StorageOperationReport } from "./operations.ts";
 import { pathOperations, type PathOperations } from "./path-operations.ts";
 import { bindMountResolvedPath } from "./symlinks.ts";
-import { poolStateOf } from "./pool.ts";
+import { diskRoomOf, poolStateOf } from "./pool.ts";
 
 interface Limits {
   readonly timeoutMs?: number;
@@ -169,6 +176,8 @@ export function createStorageHost(
     commitHostPathRestore: (fill, stage) => run("commitHostPathRestore", [fill, stage]),
     discardHostPathRestore: (stage) => run("discardHostPathRestore", [stage]),
     removeLocal: (path) => run("removeLocal", [path]),
+    diskRoom: (path) => diskRoomOf(path, diskReserves()),
+    awaitFreedSpace: (path) => run("awaitFreedSpace", [path]),
     removeLeftovers: (paths, podUids) => run("removeLeftovers", [paths, podUids]),
   };
 }
@@ -255,6 +264,7 @@ function runner(agentCommand: readonly string[]) {
     const [outcome, complaint, code] = (await Promise.race([outputs, givenUp])) ?? [];
     if (code === 0 && outcome !== undefined && !("isFrozen" in outcome)) {
       if (!("error" in outcome)) return outcome.result;
+      if (outcome.missingBytes !== undefined) throw new DiskShortageError(outcome.error, outcome.missingBytes);
       throw outcome.isInconsistent ? new InconsistentCopyError(outcome.error) : new Error(outcome.error);
     }
     if (timeout?.aborted) {

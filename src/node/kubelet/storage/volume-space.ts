@@ -1,0 +1,336 @@
+/**
+ * Keeps one volume from taking the space of the others. Before the disk of the local volumes or the pool fills, it stops
+ * the writer that is furthest over its claim, and only then frees the files of deleted claims.
+ */
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import { isMountOnlyPod, isReason, localDirectoryOf, storageBytes } from "#api/index.ts";
+import type { ComponentProblem } from "#api/problems/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { type Cancel, coalescedDelayMs, isWithin, raceTimeout, repeat, Semaphore } from "#lib/base/index.ts";
+import { DeletedFiles, type DeletedFilesOptions, type RoomNeed } from "./deleted-files.ts";
+import { localDirectories, localPathOf } from "./local-directories.ts";
+import {
+  checkDelayMsOf,
+  explainStop,
+  fillRateOf,
+  findFurthestOverClaim,
+  hasAmpleRoom,
+  isOverClaim,
+  type MeasuredVolume,
+  overClaimProblemOf,
+  roomFloorOf,
+  roomLimitOf,
+} from "./oversized-volumes.ts";
+import type { LocalVolumeWriter } from "./pod-storage.ts";
+import type { DiskRoom } from "./storage-host.ts";
+import type { VolumeRequest } from "./volume-plugin.ts";
+import type { VolumePool } from "./volume-pool.ts";
+
+export interface VolumeSpaceOptions extends DeletedFilesOptions {
+  readonly client: Client;
+  readonly pool: Pick<VolumePool, "paths" | "measureSpareBytes" | "canShrink" | "shrinkNow">;
+  readonly writers: () => readonly LocalVolumeWriter[];
+  /** Called when pods that have waited for room may start. */
+  readonly onRoom: () => void;
+}
+
+/** The parts of the kubelet that start after the volumes. */
+export interface SpaceRelief {
+  /** Fails the pod, and resolves once it no longer writes. */
+  readonly killPod: (pod: Pod, message: string) => Promise<void>;
+  readonly removeUnusedImages: () => Promise<void>;
+}
+
+type Space = "disk" | "pool";
+
+interface Reading extends DiskRoom {
+  readonly atMs: number;
+  readonly bytesPerMs: number;
+}
+
+const spaces: readonly Space[] = ["disk", "pool"];
+const upkeepMs = 5_000;
+/** A volume counts as a writer if it has grown in about this time. */
+const sampleMs = 5 * 60_000;
+/** How long a decision waits for volumes with many files, depending on how fast the space fills. */
+const measureMs = { fast: 50, slow: 2_000 };
+const killMsMax = 5_000;
+
+export class VolumeSpace {
+  readonly #options: VolumeSpaceOptions;
+  readonly #deleted: DeletedFiles;
+  readonly #stopping = new Semaphore(1);
+  readonly #freeing = new Semaphore(1);
+  readonly #readings = new Map<Space, Reading>();
+  /** The room that the last relief has left. Nothing more is done until the shortage gets worse. */
+  readonly #relievedAt = new Map<Space, number>();
+  /** This map and the next two are keyed by the volume's path. */
+  readonly #stopped = new Map<string, MeasuredVolume>();
+  readonly #samples = new Map<string, { readonly bytes: number; readonly atMs: number }>();
+  readonly #walks = new Map<string, Promise<number>>();
+  #relief: SpaceRelief | undefined;
+  #hasDeletedFiles = false;
+  #isFreeing = false;
+  #admittedAtMs = -Infinity;
+  #cancelCheck: Cancel | undefined;
+  #cancelUpkeep: Cancel | undefined;
+
+  constructor(options: VolumeSpaceOptions) {
+    this.#options = options;
+    this.#deleted = new DeletedFiles(options);
+  }
+
+  get problems(): readonly ComponentProblem[] {
+    return this.#stopped.size === 0 ? [] : [overClaimProblemOf([...this.#stopped.values()])];
+  }
+
+  start(relief: SpaceRelief): void {
+    this.#relief = relief;
+    this.#checkIn(0);
+    this.#cancelUpkeep = repeat(this.#options.world.clock, upkeepMs, () => this.#logFailure(this.#upkeep()));
+  }
+
+  stop(): void {
+    this.#relief = undefined;
+    this.#cancelCheck?.();
+    this.#cancelUpkeep?.();
+  }
+
+  /** Rejects while a pod must not start to write to a local volume. A running pod is left to the next check. */
+  async admit({ pod, persistent, readOnly }: VolumeRequest): Promise<void> {
+    if (readOnly || isMountOnlyPod(pod)) return;
+    const path = localPathOf(this.#options.directory, "localVolumes", localDirectoryOf(persistent!));
+    const room = this.#roomOf(this.#spaceOf(path));
+    // A restarted kubelet has forgotten whom it has stopped.
+    const isTight = this.#stopped.has(path) ? !hasAmpleRoom(room) : room.roomBytes < roomLimitOf(room, Infinity);
+    if (isTight && pod.status?.phase !== "Running") {
+      const claim = `${pod.metadata.namespace}/${persistent!.spec.claimRef!.name}`;
+      const volume = {
+        claim,
+        capacityBytes: storageBytes(persistent!.spec.capacity),
+        usedBytes: await this.#walk(path),
+      };
+      if (isOverClaim(volume)) {
+        this.#stopped.set(path, volume);
+        throw new Error(explainStop(volume));
+      }
+    }
+    this.#stopped.delete(path);
+    this.#admittedAtMs = this.#options.world.clock.monotonicMs();
+    if (this.#cancelCheck === undefined) this.#checkIn(0);
+  }
+
+  /**
+   * Frees deleted files, because writing below `path` lacks `missingBytes`. Returns whether it has freed any.
+   *
+   * @param directoriesMin for work of unknown size, which would otherwise start over for each small directory
+   */
+  makeRoom(path: string, missingBytes: number, purpose: string, directoriesMin = 0): Promise<boolean> {
+    const space = this.#spaceOf(path);
+    if (space === "disk" && !this.#isOnDisk(path)) return Promise.resolve(false);
+    const wantedBytes = this.#roomOf(space).roomBytes + missingBytes;
+    const isMet = async (freed: number) => freed >= directoriesMin && this.#roomOf(space).roomBytes >= wantedBytes;
+    return this.#free(space, { purpose, isMet, bytesMin: missingBytes });
+  }
+
+  /** Returns how much the disk of `path` would gain from freeing all deleted files outside the pool. */
+  async deletedBytesOn(path: string): Promise<number> {
+    return this.#isOnDisk(path) ? this.#deleted.measure((each) => this.#spaceOf(each) === "disk") : 0;
+  }
+
+  /** For disk pressure, which a shortage of inodes can cause too. */
+  async reclaim(isRelieved: () => Promise<boolean>): Promise<void> {
+    await this.#free("disk", { purpose: "the node's pods", isMet: isRelieved });
+  }
+
+  #checkIn(delayMs: number): void {
+    const { clock } = this.#options.world;
+    if (this.#relief) this.#cancelCheck = clock.after(coalescedDelayMs(clock, delayMs), () => void this.#check());
+  }
+
+  /** Runs only while there is a writer to stop or something to free, and more often as the room shrinks. */
+  async #check(): Promise<void> {
+    let delayMs = upkeepMs;
+    for (const space of spaces) {
+      await this.#logFailure(this.#relieve(space));
+      const reading = this.#readings.get(space);
+      if (reading) delayMs = Math.min(delayMs, checkDelayMsOf(reading, reading.bytesPerMs));
+    }
+    this.#cancelCheck = undefined;
+    // A volume that was admitted has no writer until it is set up.
+    const isSettingUp = this.#options.world.clock.monotonicMs() - this.#admittedAtMs < 2 * upkeepMs;
+    if (isSettingUp || this.#hasDeletedFiles || this.#options.writers().length > 0) this.#checkIn(delayMs);
+  }
+
+  async #relieve(space: Space): Promise<void> {
+    const reading = this.#read(space);
+    const limitBytes = roomLimitOf(reading, reading.bytesPerMs);
+    if (hasAmpleRoom(reading)) this.#relievedAt.delete(space);
+    if (reading.roomBytes >= limitBytes || !this.#isWorse(space, reading)) return;
+    if ((await this.#stopWriter(space)) || !this.#hasDeletedFiles) return;
+    this.#freeInBackground(space, limitBytes);
+  }
+
+  #isWorse(space: Space, room: DiskRoom): boolean {
+    return room.roomBytes < (this.#relievedAt.get(space) ?? Infinity) - roomFloorOf(room) / 4;
+  }
+
+  /** Returns whether it has stopped one. */
+  #stopWriter(space: Space): Promise<boolean> {
+    const { world, writers } = this.#options;
+    return this.#stopping.run(async () => {
+      const reading = this.#readings.get(space) ?? this.#read(space);
+      if (!this.#isWorse(space, this.#roomOf(space))) return false;
+      const inSpace = writers().filter(({ path }) => this.#spaceOf(path) === space && !this.#stopped.has(path));
+      const isFast = reading.bytesPerMs * measureMs.slow > roomFloorOf(reading);
+      const { measured, isComplete } = await this.#measure(inSpace, isFast ? measureMs.fast : measureMs.slow);
+      const furthest = findFurthestOverClaim(measured);
+      // A volume that takes longer to measure may be the cause, so the next check looks again.
+      if (furthest === undefined && !isComplete) return true;
+
+      if (furthest) {
+        const message = explainStop(furthest);
+        this.#stopped.set(furthest.path, furthest);
+        world.log.warn("stopping the pods of a volume that is over its claim", { claim: furthest.claim });
+        const pods = inSpace.filter(({ path }) => path === furthest.path).map(({ pod }) => pod);
+        const result = Promise.all(pods.map(async (pod) => this.#relief?.killPod(pod, message)));
+        this.#options.events.node("Warning", "VolumeOverClaim", message);
+        await raceTimeout(world.clock, killMsMax, { result, late: [] });
+      }
+      // The next writer is stopped only if it goes on writing.
+      const atMs = world.clock.monotonicMs();
+      for (const { path, usedBytes } of measured) this.#samples.set(path, { bytes: usedBytes, atMs });
+      this.#readings.delete(space);
+      this.#relievedAt.set(space, this.#read(space).roomBytes);
+      return furthest !== undefined;
+    });
+  }
+
+  /** A walk that takes longer than `waitMs` goes on, and a later call gets its result. */
+  async #measure(writers: readonly LocalVolumeWriter[], waitMs: number) {
+    const volumes = [...new Map(writers.map((each) => [each.path, each])).values()];
+    const results = await Promise.all(
+      volumes.map(async ({ path, claim, capacityBytes }) => {
+        const result = this.#walks.getOrInsertComputed(path, () => this.#walk(path));
+        const usedBytes = await raceTimeout(this.#options.world.clock, waitMs, { result, late: undefined });
+        if (usedBytes === undefined) return [];
+        this.#walks.delete(path);
+        return [{ path, claim, capacityBytes, usedBytes, earlierBytes: this.#samples.get(path)?.bytes ?? 0 }];
+      }),
+    );
+    return { measured: results.flat(), isComplete: results.every(({ length }) => length > 0) };
+  }
+
+  /** Only a tree that is too deep is its owner's doing. */
+  #walk(path: string): Promise<number> {
+    return this.#options.host.diskUsage(path, { pauseMs: 0 }).then(
+      ({ bytes }) => bytes,
+      (error: unknown) => (error instanceof RangeError ? Infinity : 0),
+    );
+  }
+
+  /** Deleting takes long, and another writer may have to be stopped meanwhile. */
+  #freeInBackground(space: Space, wantedBytes: number): void {
+    if (this.#isFreeing) return;
+    this.#isFreeing = true;
+    const purpose = space === "pool" ? "the replicated volumes" : "the node's pods and copies";
+    const isMet = async () => this.#roomOf(space).roomBytes >= wantedBytes;
+    void this.#logFailure(this.#free(space, { purpose, isMet })).then(() => (this.#isFreeing = false));
+  }
+
+  /** Takes first what costs no data. */
+  #free(space: Space, need: Omit<RoomNeed, "helps">): Promise<boolean> {
+    const { pool, directory } = this.#options;
+    const sharesDisk = this.#isOnDisk(directory);
+    const helps = (path: string): boolean =>
+      this.#spaceOf(path) === space || (sharesDisk && (space === "pool" || pool.canShrink));
+    const isMet = async (freed: number): Promise<boolean> => {
+      if (await need.isMet(freed)) return true;
+      if (freed === 0) await this.#relief?.removeUnusedImages();
+      if (space === "disk") await pool.shrinkNow();
+      return need.isMet(freed);
+    };
+    return this.#freeing.run(async () => {
+      const room = this.#roomOf(space);
+      if (room.roomBytes < roomFloorOf(room)) await this.#stopWriter(space);
+      return this.#deleted.free({ ...need, helps, isMet });
+    });
+  }
+
+  async #upkeep(): Promise<void> {
+    const { world, writers, pool } = this.#options;
+    this.#hasDeletedFiles = (await this.#deleted.list()).length > 0;
+    const current = new Map(writers().map((each) => [each.path, each]));
+    if (current.size === 0 && !this.#hasDeletedFiles && this.#stopped.size === 0) return this.#samples.clear();
+    if (this.#cancelCheck === undefined) this.#checkIn(0);
+
+    for (const space of spaces) {
+      const room = this.#roomOf(space);
+      if (room.roomBytes < 0 && this.#hasDeletedFiles) this.#freeInBackground(space, 0);
+      if (!hasAmpleRoom(room) && space === "disk") void pool.shrinkNow();
+      if (room.roomBytes < roomLimitOf(room, Infinity)) continue;
+      for (const { path, usage } of current.values().filter((each) => this.#spaceOf(each.path) === space)) {
+        this.#walks.delete(path);
+        const atMs = world.clock.monotonicMs();
+        if (atMs - (this.#samples.get(path)?.atMs ?? -Infinity) < sampleMs) continue;
+        this.#samples.set(path, { bytes: this.#samples.get(path)?.bytes ?? 0, atMs });
+        void this.#logFailure(this.#sample(path, usage));
+      }
+    }
+    for (const path of this.#samples.keys()) if (!current.has(path)) this.#samples.delete(path);
+    await this.#release();
+  }
+
+  async #sample(path: string, usage: LocalVolumeWriter["usage"]): Promise<void> {
+    const bytes = (await usage())?.usedBytes ?? 0;
+    this.#samples.set(path, { bytes, atMs: this.#options.world.clock.monotonicMs() });
+  }
+
+  /** A pod without a controller is not replaced, so no admission would notice that its claim has changed. */
+  async #release(): Promise<void> {
+    const { client, onRoom, world } = this.#options;
+    for (const [path, volume] of this.#stopped) {
+      const [namespace, name] = volume.claim.split("/") as [string, string];
+      const isEnlarged = (): Promise<boolean> => {
+        const result = client.get(resourceReferences.persistentVolumeClaims, { namespace, name }).then(
+          ({ spec }) => !isOverClaim({ ...volume, capacityBytes: storageBytes(spec.resources?.requests) }),
+          (error: unknown) => isReason(error, "NotFound"),
+        );
+        return raceTimeout(world.clock, upkeepMs, { result, late: false });
+      };
+      if (!hasAmpleRoom(this.#roomOf(this.#spaceOf(path))) && !(await isEnlarged())) continue;
+      this.#stopped.delete(path);
+      onRoom();
+    }
+  }
+
+  #read(space: Space): Reading {
+    const atMs = this.#options.world.clock.monotonicMs();
+    const room = this.#roomOf(space);
+    const last = this.#readings.get(space);
+    const reading = { ...room, atMs, bytesPerMs: last ? fillRateOf(last, room, atMs - last.atMs) : 0 };
+    this.#readings.set(space, reading);
+    return reading;
+  }
+
+  #roomOf(space: Space): DiskRoom {
+    const { host, directory, pool } = this.#options;
+    const disk = host.storage.diskRoom(`${directory}/${localDirectories.localVolumes}`);
+    return space === "disk" ? disk : { ...disk, roomBytes: pool.measureSpareBytes() };
+  }
+
+  #spaceOf(path: string): Space {
+    return isWithin(path, this.#options.pool.paths.root) ? "pool" : "disk";
+  }
+
+  /** The local volumes can have a disk of their own. */
+  #isOnDisk(path: string): boolean {
+    return this.#options.host.storage.diskRoom(path).totalBytes === this.#roomOf("disk").totalBytes;
+  }
+
+  async #logFailure(work: Promise<unknown>): Promise<void> {
+    await work.catch((error: unknown) =>
+      this.#options.world.log.warn("failed to check the space of local volumes", { error }),
+    );
+  }
+}
