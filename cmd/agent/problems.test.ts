@@ -152,6 +152,10 @@ const writerOnSilentNode = (annotations: object, csi: object = {}) => ({
 });
 const fence = { "kubun.dev/fence-after": "10s" };
 /** The node n1 is ready and has these volume directories. */
+const withAnnotations = (annotations: object) => ({
+  ...localVolume,
+  metadata: { ...localVolume.metadata, annotations: { ...localVolume.metadata.annotations, ...annotations } },
+});
 const disks = (directories: object[], more: object = {}) => ({
   nodes: [node(condition("Ready", "True"))],
   localVolumeInventories: [{ metadata: { name: "n1" }, spec: { directories } }],
@@ -411,6 +415,25 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   VolumeNodeLost: disks([], { persistentVolumes: [localVolume], nodes: [] }),
   VolumeRewound: rewound("restore 2026-01-01T20:36:00Z"),
   VolumeFailedOver: rewound("failover 2026-01-01T20:36:00Z"),
+  IdleVolumeFailedOver: rewound("idle-failover 2026-01-01T20:36:00Z"),
+  VolumeConflict: disks([{ kind: "localVolumes", name: "pvc-0" }], {
+    persistentVolumes: [
+      withAnnotations({
+        "local.kubun.dev/moving": "kubun.dev/conflict",
+        "local.kubun.dev/newer-directories": "n1/pvc-0",
+        "local.kubun.dev/history": JSON.stringify({
+          epochs: [],
+          former: { "n1/pvc-0": { cause: "found", dataTime: old } },
+        }),
+      }),
+    ],
+  }),
+  VolumeDamaged: disks([{ kind: "localVolumes", name: "pvc-1", damage: "rows" }], { persistentVolumes: [localVolume] }),
+  VolumeDamagedWithCopy: disks(
+    [{ kind: "localVolumes", name: "replicated.pvc-1", damage: "rows" }],
+    replicated({ phase: "Current", standby: "m2" }),
+  ),
+  FailoverStalled: replicated({ phase: "FailingOver", standby: "m2", promotion: { volumes: [{ name: "pvc-1" }] } }),
   VolumeFilesReplaced: rewound("restore -"),
   HostPathRewound: {
     restores: [

@@ -5,25 +5,44 @@ import { canReachPeer } from "#lab/library/machine/context.ts";
 import type { BootContext } from "#lab/library/machine/index.ts";
 import { equalJson, sleep, untilAborted } from "#lib/base/index.ts";
 import type { InMemoryKubeletHost } from "#node/kubelet/index.ts";
+import type { KubeletExtensionContext } from "#node/kubelet/public.ts";
 import { sendCommand, sendStream } from "../support/btrfs-stream.ts";
 
 type StreamRoute = (request: never, actsFor: (nodeName: string) => boolean, signal: AbortSignal) => Promise<Response>;
 
-/** The `transferMs` of each transfer lets faults interrupt it. */
-export function withReplication(composition: SimulationComposition, transferMs: () => number): SimulationComposition {
+/** A file with this content takes a gigabyte to send. */
+export const hugeContent = "huge";
+
+export interface ReplicationSetting {
+  /** Lets faults interrupt a transfer. */
+  readonly transferMs: (directory: string) => number;
+  /** Gets each node's latest kubelet. */
+  readonly kubelets?: Map<string, KubeletExtensionContext>;
+  /** False for a node that declares only what 6773f193d does. */
+  readonly isCurrent?: (nodeName: string) => boolean;
+}
+
+export function withReplication(
+  composition: SimulationComposition,
+  { transferMs, kubelets, isCurrent = () => true }: ReplicationSetting,
+): SimulationComposition {
   // Simulated nodes have no certificates, so a standby calls its primary's handler directly.
   const streamRoutes = new Map<string, StreamRoute>();
   return {
     ...composition,
     kubeletOptions(boot) {
       const extension = replicationExtension(simulatedHost(boot, streamRoutes, transferMs));
-      const routes: typeof extension.routes = (kubelet, router) =>
+      const routes: typeof extension.routes = (kubelet, router) => {
+        kubelets?.set(kubelet.nodeName, kubelet);
         extension.routes!(kubelet, {
           ...router,
           serveToNodes: (_, handle) => streamRoutes.set(kubelet.nodeName, handle),
         });
+      };
+      const declaredFeatures = () =>
+        extension.declaredFeatures!().slice(0, isCurrent(boot.machine.name) ? undefined : 1);
       return {
-        extensions: [{ ...extension, routes }],
+        extensions: [{ ...extension, routes, declaredFeatures }],
         reachPeer: async (from) => ({ from, tls: { ca: "", cert: "", key: "" } }),
       };
     },
@@ -33,7 +52,7 @@ export function withReplication(composition: SimulationComposition, transferMs: 
 function simulatedHost(
   boot: BootContext,
   streamRoutes: ReadonlyMap<string, StreamRoute>,
-  transferMs: () => number,
+  transferMs: ReplicationSetting["transferMs"],
 ): ReplicationHost {
   const { world, machine, surroundings } = boot;
   const disk = boot.host as InMemoryKubeletHost;
@@ -42,12 +61,14 @@ function simulatedHost(
       [...disk.files].flatMap(([path, text]) => (path.startsWith(`${root}/`) ? [[path.slice(root.length), text]] : [])),
     );
   const write = (root: string, files: Record<string, string>): void => {
+    if (disk.pool.isReadOnly) throw new Error("EROFS: read-only file system");
     void disk.makeDirectory(root, 0o700);
     for (const [path, text] of Object.entries(files)) disk.put(root + path, text);
   };
 
   return {
     hasBtrfs: () => true,
+    flush: async () => undefined,
     hasChanged: async (subvolume, snapshot) => !equalJson(read(subvolume), read(snapshot)),
     ensureSubvolume: (path) => disk.makeDirectory(path, 0o700),
     async seal(from, to) {
@@ -58,10 +79,21 @@ function simulatedHost(
     clone: async (from, to) => write(to.replace(".partial/volume", ""), read(from)),
     destroy: (path) => disk.removeTree(path),
     measure: async () => 0,
-    send(snapshot) {
+    send(snapshot, { parent }) {
       const name = snapshot.split("/").at(-1)!;
-      const data = `<${JSON.stringify({ name, files: read(snapshot) })}>`;
-      return new Blob([sendStream(name, sendCommand("write", { path: "all", data }))]).stream();
+      const base = parent === undefined ? {} : read(parent);
+      const all = read(snapshot);
+      const changed = Object.entries(all).filter(([path, text]) => base[path] !== text);
+      if (changed.some(([path]) => disk.isDamaged(snapshot + path))) {
+        disk.pool.errors++;
+        return new Blob([]).stream();
+      }
+      const kept = Object.keys(all).filter((path) => base[path] === all[path]);
+      const data = `<${JSON.stringify({ name, parent: parent?.split("/").at(-1), kept, files: Object.fromEntries(changed) })}>`;
+      const clones = changed
+        .filter(([, text]) => text === hugeContent)
+        .map(() => sendCommand("clone", { path: "all", cloneLength: 2n ** 30n }));
+      return new Blob([sendStream(name, sendCommand("write", { path: "all", data }), ...clones)]).stream();
     },
     async fetchStream({ from }, request, signal) {
       const primary = surroundings.machines.find(({ name }) => name === from.nodeName)!;
@@ -76,18 +108,22 @@ function simulatedHost(
       );
       const bytes = await response.bytes();
       return (async function* () {
-        await untilAborted(sleep(world.clock, transferMs()), signal);
+        await untilAborted(sleep(world.clock, transferMs(request.directory)), signal);
         connect();
         yield bytes;
       })();
     },
     async receive(directory, chunks) {
       const text = Buffer.concat(await Array.fromAsync(chunks)).toString("latin1");
-      const { name, files } = JSON.parse(/<(\{.*\})>/.exec(text)![1]!) as {
+      const { name, parent, kept, files } = JSON.parse(/<(\{.*\})>/.exec(text)![1]!) as {
         name: string;
+        parent?: string;
+        kept: string[];
         files: Record<string, string>;
       };
-      write(`${directory}/${name}`, files);
+      const base = read(`${directory}/${parent}`);
+      if (kept.some((path) => base[path] === undefined)) throw new Error("cannot find parent subvolume");
+      write(`${directory}/${name}`, { ...Object.fromEntries(kept.map((path) => [path, base[path]!])), ...files });
     },
   };
 }

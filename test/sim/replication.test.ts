@@ -92,7 +92,7 @@ async function simulate(seed: number): Promise<number> {
   const database = new Database();
   await using cluster = await startClusterOnPlatform(
     nodePlatform,
-    withReplication(simulationComposition, () => transfers.skewed(10, 40_000)),
+    withReplication(simulationComposition, { transferMs: () => transfers.skewed(10, 40_000) }),
     {
       seed,
       startTime: new Date(Date.UTC(2026, 0, 1)),

@@ -33,8 +33,11 @@ export type VolumeHolder =
   { readonly kind: "move" | "restore"; readonly name: string } | { readonly kind: "failover" | "conflict" };
 
 const formerDetailsSchema = v.object({
-  /** `found`: kubun has discovered the copy. It never was the current one in this record. */
-  cause: v.optional(v.picklist(["restore", "failover", "import", "found"])),
+  /**
+   * - `idle-failover`: no pod used the volume at the time.
+   * - `found`: kubun has discovered the copy. It never was the current one in this record.
+   */
+  cause: v.optional(v.picklist(["restore", "failover", "idle-failover", "import", "found"])),
   /** The copy has the writes up to this time, or at least to this time if it was found. */
   dataTime: v.optional(v.string()),
   /** The files that replaced the copy have only the writes before this time. */
@@ -51,8 +54,8 @@ export interface FormerCopy extends Readonly<Infer<typeof formerDetailsSchema>> 
 
 const historySchema = v.object({ epochs: v.array(v.string()), former: dictionary(formerDetailsSchema) });
 
-/** No VolumeMove's name has a slash. */
-const holderPrefix = "kubun.dev/";
+/** What the annotation has for holders other than a move, whose name has no slash. */
+const marks = { failover: "kubun.dev/failover", conflict: "kubun.dev/conflict", restore: "kubun.dev/restore" } as const;
 
 export function volumeRecordOf(volume: Manifest<PersistentVolume>): VolumeRecord {
   const history = tryDecodeJson(historySchema, volume.metadata.annotations?.[keys.history] ?? "{}");
@@ -74,9 +77,10 @@ export function volumeRecordOf(volume: Manifest<PersistentVolume>): VolumeRecord
 export function volumeHolderOf({ metadata }: Draft<PersistentVolume>): VolumeHolder | undefined {
   const text = metadata.annotations?.[keys.moving];
   if (!text) return undefined;
-  if (!text.startsWith(holderPrefix)) return { kind: "move", name: text };
-  const [kind, name = ""] = text.slice(holderPrefix.length).split("/");
-  return kind === "failover" || kind === "conflict" ? { kind } : { kind: "restore", name };
+  if (text === marks.failover) return { kind: "failover" };
+  if (text === marks.conflict) return { kind: "conflict" };
+  const isRestore = text.startsWith(`${marks.restore}/`);
+  return isRestore ? { kind: "restore", name: text.slice(marks.restore.length + 1) } : { kind: "move", name: text };
 }
 
 /** Completes the sentence "the volume …". */
@@ -120,5 +124,5 @@ export function volumeRecordPatchOf(previous: VolumeRecord, next: VolumeRecord) 
 
 function formatHolder(holder: VolumeHolder): string {
   if (holder.kind === "move") return holder.name;
-  return holderPrefix + ("name" in holder ? `${holder.kind}/${holder.name}` : holder.kind);
+  return holder.kind === "restore" ? `${marks.restore}/${holder.name}` : marks[holder.kind];
 }

@@ -9,7 +9,7 @@ import type { VolumeRecord } from "./record.ts";
 export interface Rewind {
   /** In RFC 3339, as is `backupTime`. */
   readonly time: string;
-  readonly cause: "failover" | "restore";
+  readonly cause: "failover" | "idle-failover" | "restore";
   /** Undefined if the new files are an empty volume, or a directory of unknown age. */
   readonly backupTime: string | undefined;
   /** The replaced directory, as `NODE/DIRECTORY`. */
@@ -18,14 +18,14 @@ export interface Rewind {
 
 const rewindsMax = 5;
 /** Strict, because the fields end up in alerts. */
-const linePattern = /^([\dT:-]{19}Z) (failover|restore) ([\dT:-]{19}Z|-) ([a-z\d.-]{0,253}\/[a-z\d.-]{1,253})$/;
+const linePattern = /^([\dT:-]{19}Z) ([a-z-]+) ([\dT:-]{19}Z|-) ([a-z\d.-]{0,253}\/[a-z\d.-]{1,253})$/;
 
 /** Returns the latest rewinds that nobody has acknowledged, oldest first. */
 export function rewindsOf({ metadata }: PersistentVolumeClaim): readonly Rewind[] {
   const lines = metadata.annotations?.[localVolumeAnnotations.rewinds]?.split("\n") ?? [];
   return lines.slice(-rewindsMax).flatMap((line) => {
     const [, time = "", cause, backupTime, directory = ""] = linePattern.exec(line) ?? [];
-    if (cause !== "failover" && cause !== "restore") return [];
+    if (cause !== "failover" && cause !== "idle-failover" && cause !== "restore") return [];
     return [{ time, cause, backupTime: backupTime === "-" ? undefined : backupTime, directory }];
   });
 }
@@ -36,7 +36,7 @@ export const unreportedRewindsOf = ({ former }: VolumeRecord): readonly Rewind[]
     .filter(({ isUnreported }) => isUnreported)
     .map(({ location, cause, dataTime = "", rewoundTo }) => ({
       time: dataTime,
-      cause: cause === "failover" ? cause : "restore",
+      cause: cause === "failover" || cause === "idle-failover" ? cause : "restore",
       backupTime: rewoundTo,
       directory: location,
     }));

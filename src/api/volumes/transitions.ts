@@ -62,6 +62,13 @@ export function keepCopy(record: VolumeRecord, copy: FormerCopy): VolumeRecord {
   return { ...record, former: [...latest(false), ...latest(true)] };
 }
 
+/** Lists a copy that has writes which the files at `at` lack. If those are in use, holds the volume until a user chooses. */
+export function keepNewerCopy(record: VolumeRecord, copy: FormerCopy, at: string): VolumeRecord {
+  const next = keepCopy(record, copy);
+  const isConflict = next !== record && record.current === at && record.holder === undefined;
+  return isConflict ? holdVolume(next, { kind: "conflict" }, at) : next;
+}
+
 /** Records that the claim's annotation has the rewinds of these copies. */
 export const markReported = (record: VolumeRecord, locations: readonly string[]): VolumeRecord => ({
   ...record,

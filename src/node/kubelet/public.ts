@@ -13,4 +13,5 @@ export type { NodeSample } from "./stats/sampler.ts";
 export { isEffectivelyEmptyDirectory, restoreStagingName } from "./storage/host-path-layout.ts";
 export type { LocalVolumes } from "./storage/local-volumes.ts";
 export type { ResolvePeer } from "./storage/storage-host.ts";
+export type { VolumeMetadata } from "./storage/local-directories.ts";
 export { PoolFullError } from "./storage/volume-pool.ts";

@@ -18,7 +18,15 @@ import {
 import { replicationControllers } from "#features/replication/controllers/index.ts";
 import { until } from "../../support/eventually.ts";
 import { ControllerStepper, SharedApiServer } from "./stepper.ts";
-import { claimOf, localVolumeLocation, nodeOf, podOf, readiness, volumeOf } from "./storage-objects.ts";
+import {
+  apiErrorResponse,
+  claimOf,
+  localVolumeLocation,
+  nodeOf,
+  podOf,
+  readiness,
+  volumeOf,
+} from "./storage-objects.ts";
 
 const api = new SharedApiServer();
 const { nodes, persistentVolumeClaims: claims, persistentVolumes: volumes, pods } = resourceReferences;
@@ -336,6 +344,19 @@ describe("a failover", () => {
       `failover ${current.copy!.copyTime} m1/${directory}`,
     );
     expect([await api.names(pods), (await statusOf()).standby]).toEqual([[], undefined]);
+  });
+
+  test("finishes although the namespace refuses every write to the pod's status and the claim", async () => {
+    const isRefused = (line: string) => /^(PUT|PATCH) (pods|persistentvolumeclaims)\//.test(line);
+    await (await begin((line) => isRefused(line) && apiErrorResponse(403, "Forbidden"))).reconcile(name);
+    expect([(await statusOf()).promotion, await api.names(pods)]).toEqual([undefined, []]);
+    expect((await api.get(volumes, "data")).metadata.annotations).not.toHaveProperty([localVolumeAnnotations.moving]);
+  });
+
+  test("that cannot finish says why", async () => {
+    const controller = await begin((line) => line === "DELETE pods/db" && apiErrorResponse(403, "Forbidden"));
+    await expect(controller.reconcile(name)).rejects.toMatchObject({ code: 403 });
+    expect(await statusOf()).toMatchObject({ phase: "FailingOver", message: expect.any(String) });
   });
 
   test("goes ahead if the standby has restarted, but this leader knows the age of its copy", async () => {

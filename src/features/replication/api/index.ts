@@ -4,6 +4,7 @@ import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { volumeReplicationDefinition } from "./volume-replication.ts";
 
 export * from "./kubelet-routes.ts";
+export * from "./lineage.ts";
 export * from "./volume-replication.ts";
 
 export const replicationKinds: readonly Manifest<CustomResourceDefinition>[] = [volumeReplicationDefinition];

@@ -1,4 +1,4 @@
-/** VolumeReplication: the standby of one namespace's replicated volumes on one node. They fail over together. */
+/** VolumeReplication: the standby of one namespace's replicated volumes on one node. */
 import {
   arrayProperty,
   countProperty,
@@ -9,6 +9,7 @@ import {
 } from "#api/bundled/index.ts";
 import { type Draft, isReplicatedVolume, type LiveObject, localVolumeNodeOf } from "#api/index.ts";
 import type { PersistentVolume } from "#api/types/core.v1.ts";
+import type { Lineage } from "./lineage.ts";
 
 export interface VolumeReplication extends LiveObject {
   readonly spec: {
@@ -30,11 +31,20 @@ export interface VolumeReplication extends LiveObject {
  */
 const phases = ["Seeding", "Current", "Behind", "Unprotected", "Waiting", "FailingOver"] as const;
 
-/** A cycle changes none of these fields, so it causes no write to the store. */
-export interface VolumeReplicationStatus {
+export interface ReplicationCondition {
   readonly phase: (typeof phases)[number];
-  /** Why the volumes have no current copy, or do not fail over automatically. */
+  /** Why there is no current copy, or no automatic failover. */
   readonly message?: string | undefined;
+  /** `Automatic` once the primary has confirmed its fence. */
+  readonly failover?: "Automatic" | "Manual" | undefined;
+  /** The copy has all writes before this time (RFC 3339). Set only in `Behind`, `Waiting` and `FailingOver`. */
+  readonly copyTime?: string | undefined;
+}
+
+/** Has the condition of the least protected volumes. A cycle changes no field, so it causes no write to the store. */
+export interface VolumeReplicationStatus extends ReplicationCondition {
+  /** The PersistentVolumes whose condition is another one. */
+  readonly volumes?: readonly (ReplicationCondition & { readonly name: string })[] | undefined;
   /** When `phase` or `failover` last changed (RFC 3339). */
   readonly lastTransitionTime?: string | undefined;
   readonly standby?: string | undefined;
@@ -44,10 +54,8 @@ export interface VolumeReplicationStatus {
   readonly uncheckedStandbys?: readonly string[] | undefined;
   /** The primary's lost directories, for which all standbys have been checked. */
   readonly checkedDirectories?: readonly string[] | undefined;
-  /** `Automatic` once the primary has confirmed its fence. */
-  readonly failover?: "Automatic" | "Manual" | undefined;
-  /** The copy has all writes before this time (RFC 3339). Set only in `Behind`, `Waiting` and `FailingOver`. */
-  readonly copyTime?: string | undefined;
+  /** The primary's, as of when the standby was chosen. A former standby checks its copy against it. */
+  readonly lineage?: Lineage | undefined;
   readonly promotion?: Promotion | undefined;
   /** Why the last failover was refused or canceled. Unlike `message`, it remains when the cycles resume. */
   readonly promotionError?: string | undefined;
@@ -58,6 +66,12 @@ export interface Promotion {
   readonly volumes: readonly PromotedVolume[];
   /** A manual failover does not need the primary's fence. */
   readonly manual: boolean;
+  /** Set with `manual` if the primary responds, but cannot write. It stops the pods first, and tries a last cycle. */
+  readonly handover?: boolean;
+  /** The UIDs of those pods. */
+  readonly stoppedPods?: readonly string[];
+  /** Set once that cycle has had its chance. */
+  readonly finalCycle?: "Succeeded" | "Failed";
   /** Set once the standby has the new directories. The failover can then no longer be canceled. */
   readonly committed?: boolean;
   /** Set with `committed`, if the primary has certainly stopped the pods. */
@@ -70,6 +84,17 @@ export interface PromotedVolume {
   readonly targetDirectory: string;
   readonly generation: string;
   readonly capacityBytes: number;
+  readonly copyTime?: string;
+  /** No pod used the volume when the failover began. */
+  readonly idle?: boolean;
+}
+
+/** Returns the replication as one of its PersistentVolumes sees it. */
+export function replicationFor(replication: VolumeReplication, volumeName: string): VolumeReplication {
+  const own = replication.status?.volumes?.find(({ name }) => name === volumeName);
+  if (own === undefined) return replication;
+  const { phase, message, failover, copyTime } = own;
+  return { ...replication, status: { ...replication.status, phase, message, failover, copyTime } };
 }
 
 /** A namespace's name has no dot, so the first dot separates the two. */
@@ -98,6 +123,12 @@ export const hasStandbyCopy = ({ status }: Draft<VolumeReplication>): boolean =>
   status?.phase === "Current" || status?.copyTime !== undefined;
 
 const booleanProperty = { type: "boolean" };
+const conditionProperties = {
+  phase: { type: "string", enum: [...phases] },
+  message: stringProperty,
+  failover: { type: "string", enum: ["Automatic", "Manual"] },
+  copyTime: stringProperty,
+};
 
 export const { reference: volumeReplications, definition: volumeReplicationDefinition } =
   defineBundledKind<VolumeReplication>({
@@ -120,15 +151,14 @@ export const { reference: volumeReplications, definition: volumeReplicationDefin
       ["namespace", "nodeName"],
     ),
     status: objectProperty({
-      phase: { type: "string", enum: [...phases] },
-      message: stringProperty,
+      ...conditionProperties,
+      volumes: arrayProperty(objectProperty({ name: stringProperty, ...conditionProperties })),
       lastTransitionTime: stringProperty,
       standby: stringProperty,
       formerStandby: stringProperty,
       uncheckedStandbys: arrayProperty(stringProperty),
       checkedDirectories: arrayProperty(stringProperty),
-      failover: { type: "string", enum: ["Automatic", "Manual"] },
-      copyTime: stringProperty,
+      lineage: arrayProperty(objectProperty({ run: stringProperty, last: countProperty })),
       promotion: objectProperty({
         volumes: arrayProperty(
           objectProperty({
@@ -137,9 +167,14 @@ export const { reference: volumeReplications, definition: volumeReplicationDefin
             targetDirectory: stringProperty,
             generation: stringProperty,
             capacityBytes: countProperty,
+            copyTime: stringProperty,
+            idle: booleanProperty,
           }),
         ),
         manual: booleanProperty,
+        handover: booleanProperty,
+        stoppedPods: arrayProperty(stringProperty),
+        finalCycle: { type: "string", enum: ["Succeeded", "Failed"] },
         committed: booleanProperty,
         fenced: booleanProperty,
       }),

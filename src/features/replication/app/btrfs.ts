@@ -37,12 +37,9 @@ export function createReplicationHost(agentCommand: readonly string[]): Replicat
 
   return {
     hasBtrfs: () => poolBlocker() === undefined,
-    async hasChanged(subvolume, snapshot) {
-      const differs = () => !isCurrentSnapshot(snapshot, subvolume);
-      if (!(await exists(snapshot)) || !(await exists(subvolume)) || differs()) return true;
-      await run("sync", "--file-system", subvolume);
-      return differs();
-    },
+    flush: async (path) => void (await run("sync", "--file-system", path)),
+    hasChanged: async (subvolume, snapshot) =>
+      !(await exists(snapshot)) || !(await exists(subvolume)) || !isCurrentSnapshot(snapshot, subvolume),
     async ensureSubvolume(path) {
       if (await exists(path)) return;
       await mkdir(dirname(path), { recursive: true, mode: 0o700 });
@@ -124,7 +121,6 @@ export function createReplicationHost(agentCommand: readonly string[]): Replicat
       signal.throwIfAborted();
       const error = await failure;
       if (error) throw error;
-      await run("sync", "--file-system", path);
     },
   };
 }

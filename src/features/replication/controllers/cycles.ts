@@ -5,31 +5,52 @@
 import { formatTime, kubeletEndpointOf, kubeletPortDefault } from "#api/index.ts";
 import { callKubelet } from "#api/kubelet/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import type { ControllerContext } from "#control/controllers/public.ts";
-import { equalJson, errorMessage, shortLine, sleep } from "#lib/base/index.ts";
-import { generationOf, primaryRoutes, type StandbyCopy, standbyRoutes, type StandbyState } from "../api/index.ts";
-import { captureSetsOf, type ReplicationGroup } from "./group.ts";
+import {
+  type Captured,
+  primaryRoutes,
+  standbyRoutes,
+  type StandbyState,
+  type VolumeCopy,
+  volumeCopyOf,
+  volumeSetsFeature,
+} from "../api/index.ts";
+import { type SetCopy, setCopyOf } from "./conditions.ts";
+import { describeFailure, type NodeContext } from "./context.ts";
+import { directoriesOf, type ReplicationGroup, unionOf } from "./group.ts";
+import { isCopySetAside, keepRewoundCopy } from "./newer-copies.ts";
 
-const pollMs = 200;
-const errorLengthMax = 400;
+export interface CyclePlan {
+  readonly primary: Node;
+  readonly sets: readonly ReplicationGroup[];
+  /** The sets that get no new copy. They keep the one that they have. */
+  readonly skipped: readonly ReplicationGroup[];
+}
 
-/** The text comes from a node, and ends up in alerts. */
-export const describeFailure = (error: unknown): string => shortLine(errorMessage(error), errorLengthMax);
+/** Pods on a primary that has just started wait for a cycle. */
+const primaryRetryMs = 2_000;
 
-const snapshotsOf = (copy: StandbyCopy | undefined) =>
-  copy?.snapshots.map(({ directory, generation }) => ({ directory, generation }));
+export const copiesSetsSeparately = (node: Node | undefined): boolean =>
+  node?.status?.declaredFeatures?.includes(volumeSetsFeature) ?? false;
 
 export class Cycles {
   readonly standby: string;
-  readonly #context: Pick<ControllerContext, "world" | "client">;
+  readonly #context: NodeContext;
   readonly #name: string;
   #running: AbortController | undefined;
   #startedMs = Number.NEGATIVE_INFINITY;
-  #copy: { readonly copy: StandbyCopy | undefined; readonly seenMs: number } | undefined;
-  /** Why the last cycle failed. */
+  #copies = new Map<string, { readonly copy: VolumeCopy; readonly seenMs: number }>();
+  /** The primary's last response, by directory. */
+  #captured = new Map<string, Captured>();
+  /** Why the primary could not take snapshots, by directory. */
+  #captureErrors = new Map<string, string>();
+  /** The standby's last response. */
+  state: StandbyState | undefined;
+  /** Why the last cycle failed as a whole. */
   failure: { readonly message: string; readonly isOfStandby: boolean; readonly isOfPrimary: boolean } | undefined;
+  /** Why the primary's pool cannot be written. */
+  poolFault: string | undefined;
 
-  constructor(context: Pick<ControllerContext, "world" | "client">, name: string, standby: string) {
+  constructor(context: NodeContext, name: string, standby: string) {
     this.#context = context;
     this.#name = name;
     this.standby = standby;
@@ -37,38 +58,82 @@ export class Cycles {
 
   /** False until the standby has responded or a cycle has failed. */
   get isKnown(): boolean {
-    return this.#copy !== undefined || this.failure !== undefined;
+    return this.state !== undefined || this.failure !== undefined;
   }
 
   /** What the standby last had, with its age as of now. */
-  get copy(): StandbyCopy | undefined {
-    const { copy, seenMs = 0 } = this.#copy ?? {};
+  volumeCopyOf(directory: string): VolumeCopy | undefined {
+    const { copy, seenMs = 0 } = this.#copies.get(directory) ?? {};
     return copy?.ageMs === undefined ? copy : { ...copy, ageMs: copy.ageMs + this.#nowMs() - seenMs };
   }
 
+  copyOf(set: ReplicationGroup): SetCopy | undefined {
+    return setCopyOf(directoriesOf(set).map((directory) => this.volumeCopyOf(directory)));
+  }
+
+  /** Reports whether the standby has the directory's snapshot of the last cycle, intact. */
+  hasLatest(directory: string): boolean {
+    const copy = this.volumeCopyOf(directory);
+    return copy !== undefined && !copy.isDamaged && copy.generation === this.#captured.get(directory)?.generation;
+  }
+
+  /** Returns why the set's last cycle failed, and names the claim that was the cause. */
+  failureOf({ members }: ReplicationGroup): string | undefined {
+    if (this.failure) return this.failure.message;
+    for (const { volume, directory } of members) {
+      const received = this.state?.failures?.find((each) => each.directory === directory);
+      const error =
+        this.#captureErrors.get(directory) ?? (received && `${this.standby}: ${describeFailure(received.message)}`);
+      if (error !== undefined) return `cannot copy ${volume.spec.claimRef!.name}: ${error}`;
+    }
+    return undefined;
+  }
+
+  /** Reports whether the primary could not take the set's snapshots. */
+  lacksSource(set: ReplicationGroup): boolean {
+    return this.failure?.isOfPrimary === true || directoriesOf(set).some((each) => this.#captureErrors.has(each));
+  }
+
   /** Starts a cycle if one is due, and calls `onEnd` after it. Returns the time until the next is due. */
-  runIfDue(primary: Node, group: ReplicationGroup, intervalMs: number, onEnd: () => void): number {
-    const dueInMs = this.#startedMs + intervalMs - this.#nowMs();
-    if (this.#running || dueInMs > 0) return this.#running ? intervalMs : dueInMs;
-    const running = (this.#running = new AbortController());
+  runIfDue(plan: CyclePlan, intervalMs: number, onEnd: () => void): number {
+    const periodMs = this.failure?.isOfPrimary ? Math.min(intervalMs, primaryRetryMs) : intervalMs;
+    const dueInMs = this.#startedMs + periodMs - this.#nowMs();
+    if (this.#running || dueInMs > 0) return this.#running ? periodMs : dueInMs;
+    void this.run(plan).then(onEnd);
+    return periodMs;
+  }
+
+  /** Never rejects. A long transfer continues afterwards, and later cycles leave its set out. */
+  async run(plan: CyclePlan): Promise<void> {
+    const { signal } = (this.#running = new AbortController());
     this.#startedMs = this.#nowMs();
-    void this.#run(primary, group, running.signal).then(() => {
-      this.#running = undefined;
-      onEnd();
-    });
-    return intervalMs;
+    const step = { nodeName: this.standby, isOfStandby: true };
+    try {
+      await this.#run(plan, step, signal);
+    } catch (error) {
+      const { nodeName, isOfStandby } = step;
+      const message = `${nodeName}: ${describeFailure(error)}`;
+      if (!signal.aborted) this.failure = { message, isOfStandby, isOfPrimary: nodeName !== this.standby };
+    }
+    this.#running = undefined;
   }
 
   async probe(options: { readonly signal?: AbortSignal; readonly stopsTransfer?: boolean }): Promise<StandbyState> {
     const { signal, stopsTransfer } = options;
-    const askedMs = this.#nowMs();
+    const seenMs = this.#nowMs();
     const caller = { ...this.#context, ...(signal && { signal }) };
     const route = stopsTransfer ? standbyRoutes.stopTransfer : standbyRoutes.state;
-    const state = await callKubelet(caller, this.standby, route, { name: this.#name });
-    // A standby that has restarted no longer knows the age of its copy, but this leader may.
-    const isKnown =
-      state.copy?.ageMs === undefined && this.#copy && equalJson(state.copy?.snapshots, snapshotsOf(this.#copy.copy));
-    if (!isKnown) this.#copy = { copy: state.copy, seenMs: askedMs };
+    const state = (this.state = await callKubelet(caller, this.standby, route, { name: this.#name }));
+    const known = this.#copies;
+    this.#copies = new Map();
+    for (const snapshot of state.copy?.snapshots ?? []) {
+      const copy = volumeCopyOf({ ...state.copy!, snapshots: [snapshot] }, snapshot.directory)!;
+      const old = known.get(copy.directory);
+      // A standby that has restarted no longer knows the age of its copy, but this leader may.
+      const isKnown = copy.ageMs === undefined && old?.copy.generation === copy.generation;
+      const entry = isKnown ? { ...old, copy: { ...old.copy, isDamaged: copy.isDamaged } } : { copy, seenMs };
+      this.#copies.getOrInsert(copy.directory, entry);
+    }
     return state;
   }
 
@@ -76,54 +141,67 @@ export class Cycles {
     this.#running?.abort();
   }
 
-  /** Never rejects. */
-  async #run(primary: Node, group: ReplicationGroup, signal: AbortSignal): Promise<void> {
-    const { clock, random } = this.#context.world;
+  async #run(plan: CyclePlan, step: { nodeName: string; isOfStandby: boolean }, signal: AbortSignal): Promise<void> {
+    const { world, nodes } = this.#context;
     const caller = { ...this.#context, signal };
+    const { standby } = this;
     const name = this.#name;
-    let nodeName = this.standby;
-    let isOfStandby = true;
-    try {
-      const { isReceiving, hasPoolFailed, copy } = await this.probe({ signal });
-      // Any other failed transfer may be the primary's fault, and another standby would fare no better.
-      isOfStandby = hasPoolFailed;
-      // The previous leader has started a transfer, which may have run for hours.
-      if (isReceiving) return;
+    const primaryName = plan.primary.metadata.name;
+    const isPerSet = [plan.primary, nodes.get(standby)].every(copiesSetsSeparately);
+    const { isReceiving, receiving = [], hasPoolFailed, poolFault } = await this.probe({ signal });
+    if (poolFault !== undefined) throw new Error(poolFault);
+    // Any other failed transfer may be the primary's fault, and another standby would fare no better.
+    step.isOfStandby = hasPoolFailed;
+    if (!isPerSet && (isReceiving || plan.skipped.length > 0)) return;
 
-      nodeName = primary.metadata.name;
-      const endpoint = kubeletEndpointOf(primary, { defaultPort: kubeletPortDefault });
-      if (endpoint === undefined) throw new Error("the node has no address");
-      const capturedMs = this.#nowMs();
-      const copyTime = formatTime(clock.now());
-      // The primary keeps each parent, so the standby must not choose how many there are.
-      const parents = group.members.flatMap(
-        ({ directory }) => copy?.snapshots.find((each) => each.directory === directory) ?? [],
-      );
-      const capture = { name, standby: this.standby, sets: captureSetsOf(group), parents };
-      const snapshots = await callKubelet(caller, nodeName, primaryRoutes.capture, capture);
-      const volumes = group.members.map(({ volume, directory, capacityBytes }) => {
-        const generation = generationOf(snapshots, directory);
-        if (generation === undefined) throw new Error(`the node has no snapshot of ${directory}`);
-        const { namespace, name: claim } = volume.spec.claimRef!;
-        return { directory, generation, claim: `${namespace}/${claim}`, capacityBytes };
-      });
+    step.nodeName = primaryName;
+    const endpoint = kubeletEndpointOf(plan.primary, { defaultPort: kubeletPortDefault });
+    if (endpoint === undefined) throw new Error("the node has no address");
+    if (isPerSet) this.poolFault = (await callKubelet(caller, primaryName, primaryRoutes.state, { name })).poolFault;
+    const isBusy = (set: ReplicationGroup) => directoriesOf(set).some((each) => receiving.includes(each));
+    const due = plan.sets.filter((set) => !plan.skipped.includes(set) && !isBusy(set));
+    const directoriesExcept = (sets: readonly ReplicationGroup[]) =>
+      plan.sets.filter((set) => !sets.includes(set)).flatMap(directoriesOf);
+    const { members } = unionOf(plan.sets);
+    const parents = members.flatMap(({ volume, directory }) => {
+      const copy = this.volumeCopyOf(directory);
+      if (copy === undefined || isCopySetAside(volume, standby, copy)) return [];
+      return { directory, generation: copy.generation, ...(copy.isDamaged && { isDamaged: true }) };
+    });
+    const capturedMs = this.#nowMs();
+    const copyTime = formatTime(world.clock.now());
+    const capture = { name, standby, sets: due.map(directoriesOf), parents, skipped: directoriesExcept(due) };
+    const results = new Map<string, Captured>(
+      (await callKubelet(caller, primaryName, primaryRoutes.capture, capture)).map((each) => [each.directory, each]),
+    );
+    this.#captured = results;
+    const failed = due.flatMap(directoriesOf).filter((directory) => !results.get(directory)?.generation);
+    const errorOf = (directory: string) => describeFailure(results.get(directory)?.error ?? "it has no snapshot");
+    this.#captureErrors = new Map(failed.map((directory) => [directory, `${primaryName}: ${errorOf(directory)}`]));
 
-      nodeName = this.standby;
-      const sync = { name, id: random.uuid(), primary: endpoint, volumes, copyTime };
-      const poll = () =>
-        callKubelet(caller, nodeName, standbyRoutes.sync, { ...sync, ageMs: this.#nowMs() - capturedMs });
-      // The standby normally holds each poll, but a compromised one need not.
-      while (!(await poll())) await sleep(clock, pollMs);
-      this.#copy = { copy: { snapshots: volumes, copyTime, ageMs: 0 }, seenMs: capturedMs };
-      this.failure = undefined;
-    } catch (error) {
-      if (signal.aborted) return;
-      this.failure = {
-        message: `${nodeName}: ${describeFailure(error)}`,
-        isOfStandby,
-        isOfPrimary: nodeName !== this.standby,
-      };
+    step.nodeName = standby;
+    for (const member of members) {
+      const copy = this.volumeCopyOf(member.directory);
+      if (copy && results.get(member.directory)?.isRewound)
+        await keepRewoundCopy(caller, { name, standby, at: `${primaryName}/${member.directory}` }, member.volume, copy);
     }
+    const captured = due.filter((set) => !directoriesOf(set).some((each) => failed.includes(each)));
+    if (isPerSet || failed.length === 0) {
+      const volumes = captured.flatMap((set, index) =>
+        set.members.map(({ volume: { metadata, spec }, directory, capacityBytes }) => ({
+          directory,
+          generation: results.get(directory)!.generation!,
+          claim: `${spec.claimRef!.namespace}/${spec.claimRef!.name}`,
+          volumeUid: metadata.uid,
+          capacityBytes,
+          ...(isPerSet && { set: index }),
+        })),
+      );
+      const sync = { name, id: world.random.uuid(), primary: endpoint, volumes, skipped: directoriesExcept(captured) };
+      await callKubelet(caller, standby, standbyRoutes.sync, { ...sync, copyTime, ageMs: this.#nowMs() - capturedMs });
+      await this.probe({ signal });
+    }
+    this.failure = undefined;
   }
 
   #nowMs(): number {

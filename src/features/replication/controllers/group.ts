@@ -10,6 +10,7 @@ import {
   type LocalVolumeInventory,
   storageBytes,
   usesVolume,
+  type VolumeHolder,
   type VolumeMove,
 } from "#api/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
@@ -24,8 +25,6 @@ export interface ReplicationGroup {
   readonly members: readonly Member[];
   /** The pods that use a member, or will when they start. */
   readonly pods: readonly Pod[];
-  /** Whether a VolumeMove may be about to switch a member. */
-  readonly isMoving: boolean;
 }
 
 /** Returns where the volume's files are. A move changes the PersistentVolume before it has copied the last writes. */
@@ -56,23 +55,36 @@ export function replicationGroupOf(
       if (source.nodeName !== nodeName || !isReplicatedDirectory(source.directory)) return [];
       return [{ volume, directory: source.directory, capacityBytes: storageBytes(volume.spec.capacity) }];
     })
-    .toSorted((a, b) => a.directory.localeCompare(b.directory));
-  return {
-    members,
-    pods: of.pods.filter((pod) => members.some(({ volume }) => usesVolume(pod, volume))),
-    isMoving: members.some(({ volume }) => ![undefined, "failover"].includes(volumeHolderOf(volume)?.kind)),
-  };
+    .toSorted(byDirectory);
+  return { members, pods: of.pods.filter((pod) => members.some(({ volume }) => usesVolume(pod, volume))) };
 }
 
-/** Returns the directories in sets that share a pod, directly or through other volumes. */
-export function captureSetsOf({ members, pods }: ReplicationGroup): string[][] {
+/** Splits the group into the volumes that share a pod, directly or through others. Each set is copied and fails over as one. */
+export function setsOf({ members, pods }: ReplicationGroup): readonly ReplicationGroup[] {
   let sets = members.map((member) => [member]);
+  const uses = (pod: Pod, set: readonly Member[]) => set.some(({ volume }) => usesVolume(pod, volume));
   for (const pod of pods.filter((each) => !isMountOnlyPod(each))) {
-    const used = sets.filter((set) => set.some(({ volume }) => usesVolume(pod, volume)));
+    const used = sets.filter((set) => uses(pod, set));
     sets = [...sets.filter((set) => !used.includes(set)), used.flat()];
   }
-  return sets.map((set) => set.map(({ directory }) => directory));
+  // The order must not depend on that of the pods, because it ends up in the status.
+  return sets
+    .map((set) => ({ members: set.toSorted(byDirectory), pods: pods.filter((pod) => uses(pod, set)) }))
+    .toSorted((a, b) => byDirectory(a.members[0]!, b.members[0]!));
 }
+
+export const unionOf = (sets: readonly ReplicationGroup[]): ReplicationGroup => ({
+  members: sets.flatMap(({ members }) => members),
+  pods: [...new Set(sets.flatMap(({ pods }) => pods))],
+});
+
+export const directoriesOf = ({ members }: ReplicationGroup): string[] => members.map(({ directory }) => directory);
+
+/** Returns an operation, other than a failover, that holds one of the volumes. */
+export const otherHolderOf = ({ members }: ReplicationGroup): VolumeHolder | undefined =>
+  members.map(({ volume }) => volumeHolderOf(volume)).find((holder) => holder && holder.kind !== "failover");
+
+const byDirectory = (a: Member, b: Member): number => a.directory.localeCompare(b.directory);
 
 /** Returns the pods that a standby must accept. An ephemeral volume becomes a claim, so that it restricts their node. */
 export const podsToPlace = ({ pods }: ReplicationGroup): readonly Pod[] =>

@@ -21,6 +21,7 @@ import {
   watchChanges,
   writeStatus,
 } from "#control/controllers/public.ts";
+import { equalJson } from "#lib/base/index.ts";
 import {
   parseReplicationName,
   replicationNameOf,
@@ -28,7 +29,8 @@ import {
   volumeReplications,
   type VolumeReplicationStatus,
 } from "../api/index.ts";
-import { type ReplicationGroup, replicationGroupOf, sourceOf } from "./group.ts";
+import { withOldMessages } from "./conditions.ts";
+import { type ReplicationGroup, replicationGroupOf, setsOf, sourceOf } from "./group.ts";
 import { lostDirectoriesOf } from "../api/lost-files.ts";
 import { keepNewerCopies } from "./newer-copies.ts";
 import { constraintsAnnotationOf } from "./placement.ts";
@@ -131,14 +133,13 @@ const volumeReplicationController: ControllerDescriptor = {
       const { metadata, spec, status } = replication;
       const isSameState = next.phase === status?.phase && next.failover === status.failover;
       const isRecent = clock.monotonicMs() - (messageWrittenMs.get(metadata.name) ?? -Infinity) < messageIntervalMs;
-      const keepsMessage = isSameState && isRecent && next.phase !== "Waiting" && next.message && status.message;
-      const message = keepsMessage ? status.message : next.message;
-      if (message !== status?.message) messageWrittenMs.set(metadata.name, clock.monotonicMs());
+      const messagesOf = (of: typeof status) => [of?.message, ...(of?.volumes ?? []).map(({ message }) => message)];
+      const written = isRecent ? withOldMessages(next, status) : next;
+      if (!equalJson(messagesOf(written), messagesOf(status))) messageWrittenMs.set(metadata.name, clock.monotonicMs());
       const lastTransitionTime = isSameState ? status.lastTransitionTime : formatTime(clock.now());
       const isRefused = spec.promote && !next.promotion;
       const promotionError = isRefused ? next.message : status?.promotionError;
-      const changes = { message, lastTransitionTime, promotionError };
-      await writeStatus(client, volumeReplications, replication, { ...next, ...changes });
+      await writeStatus(client, volumeReplications, replication, { ...written, lastTransitionTime, promotionError });
       // A request that cannot be carried out now must not take effect later.
       if (isRefused)
         await client.patch(volumeReplications, { name: metadata.name }, { spec: { promote: null } }, { type: "merge" });
@@ -182,7 +183,7 @@ const volumeReplicationController: ControllerDescriptor = {
           .map(({ volume }) => volume)
           .filter((each) => volumeHolderOf(each)?.kind === "failover");
         if (replication?.status?.promotion || blocked.length > 0) {
-          await Promoter.resume(context, name, blocked);
+          await Promoter.resume(context, name, { group, blocked });
           return { requeueAfterMs: 1_000 };
         }
         await recordConstraints(group);
@@ -193,7 +194,13 @@ const volumeReplicationController: ControllerDescriptor = {
         const isEmpty = group.members.length === 0;
         if (replication && unchecked.size > 0 && isEmpty) {
           const [message] = unchecked.values();
-          await record(replication, { ...replication.status, phase: "Unprotected", message, ...progress });
+          await record(replication, {
+            ...replication.status,
+            volumes: undefined,
+            phase: "Unprotected",
+            message,
+            ...progress,
+          });
           return { requeueAfterMs: keepRetryMs };
         }
 
@@ -211,7 +218,8 @@ const volumeReplicationController: ControllerDescriptor = {
         if (primary) heartbeats.silenceOf(primary);
         const replicator = replicators.getOrInsertComputed(name, () => new Replicator(context, name));
         const policy = replicationPolicyOf(group.members.flatMap(({ volume }) => classesOf(volume)));
-        const { status, requeueAfterMs } = await replicator.step({ replication, group, policy, unchecked });
+        const view = { replication, group, sets: setsOf(group), policy, unchecked };
+        const { status, requeueAfterMs } = await replicator.step(view);
         if (status) await record(replication, { ...status, ...progress });
         return { requeueAfterMs };
       },

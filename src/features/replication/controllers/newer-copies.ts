@@ -1,24 +1,23 @@
 /**
- * Keeps the standby's copy of a volume that was given other files, such as from a backup, while its own were lost. That
- * copy may be the only one with the latest writes, and the standby would delete it as unused.
+ * Keeps a standby's copy that has writes which its volume lacks, and that the next cycle would delete: the volume was
+ * given other files while its own were lost, or its node has gone back in time.
  */
 import { changeVolume } from "#api/client/index.ts";
 import {
-  formerDirectoriesOf,
+  type FormerCopy,
   keepCopy,
+  keepNewerCopy,
   newVolumeDirectoryName,
   storageBytes,
   supportsReplicatedVolumes,
+  volumeRecordOf,
 } from "#api/index.ts";
-import { callKubelet } from "#api/kubelet/index.ts";
+import { callKubelet, type KubeletCaller } from "#api/kubelet/index.ts";
 import type { PersistentVolume } from "#api/types/core.v1.ts";
-import { standbyRoutes, standbysOf, type VolumeReplication } from "../api/index.ts";
+import { standbyRoutes, standbysOf, type VolumeCopy, volumeCopyOf, type VolumeReplication } from "../api/index.ts";
 import { lostDirectoriesOn, type LostDirectory } from "../api/lost-files.ts";
-import { describeFailure } from "./cycles.ts";
+import { describeFailure, type NodeContext } from "./context.ts";
 import { isResponding } from "./plan.ts";
-import type { ReplicatorContext } from "./replicator.ts";
-
-type Context = Pick<ReplicatorContext, "world" | "client" | "nodes">;
 
 /**
  * Checks each standby once for each lost directory. Never rejects.
@@ -27,7 +26,7 @@ type Context = Pick<ReplicatorContext, "world" | "client" | "nodes">;
  * @returns the standbys that may still have such a copy, each with the reason, and the fields for the status
  */
 export async function keepNewerCopies(
-  context: Context,
+  context: NodeContext,
   replication: VolumeReplication | undefined,
   volumes: readonly PersistentVolume[],
 ) {
@@ -52,7 +51,7 @@ export async function keepNewerCopies(
 }
 
 /** After a cluster restore, the status is as old as the backup, so the copy may be on a node that it does not name. */
-function nodesToCheck({ nodes }: Context, replication: VolumeReplication): readonly string[] {
+function nodesToCheck({ nodes }: NodeContext, replication: VolumeReplication): readonly string[] {
   const standbys = standbysOf(replication).filter((each) => nodes.get(each));
   if (standbysOf(replication).length === 0 || replication.status?.uncheckedStandbys) return standbys;
   const others = [...nodes.list()]
@@ -64,27 +63,49 @@ function nodesToCheck({ nodes }: Context, replication: VolumeReplication): reado
 
 /** Turns the copies of those files into directories, which their volumes then list as newer files. Idempotent. */
 async function setNewerCopiesAside(
-  context: Context,
+  context: NodeContext,
   { metadata: { name } }: VolumeReplication,
   { standby, lost }: { readonly standby: string; readonly lost: readonly LostDirectory[] },
 ): Promise<void> {
   const { copy } = await callKubelet(context, standby, standbyRoutes.state, { name });
   for (const { volume, directory } of lost) {
-    const snapshot = copy?.snapshots.find((each) => each.directory === directory);
-    if (snapshot === undefined) continue;
-    const { directory: sourceDirectory, generation } = snapshot;
-    const targetDirectory = newVolumeDirectoryName(volume, generation.slice(0, 8), true);
-    const id = `${standby}/${targetDirectory}`;
-    if (formerDirectoriesOf(volume, "newerFiles").includes(id)) continue;
-
-    const promoted = {
-      sourceDirectory,
-      targetDirectory,
-      generation,
-      capacityBytes: storageBytes(volume.spec.capacity),
-    };
-    await callKubelet(context, standby, standbyRoutes.promote, { name, volumes: [promoted] });
-    const kept = { location: id, mayBeNewer: true, cause: "found", dataTime: copy!.copyTime } as const;
+    const found = volumeCopyOf(copy, directory);
+    if (found === undefined || isCopySetAside(volume, standby, found)) continue;
+    const kept = await setCopyAside(context, { name, standby }, volume, found);
     await changeVolume(context.client, volume, (record) => keepCopy(record, kept));
   }
 }
+
+/**
+ * Keeps a copy that is newer than the files on the primary, and holds the volume until a user has chosen. Idempotent.
+ *
+ * @param of `at` is the location of the primary's files
+ */
+export async function keepRewoundCopy(
+  caller: KubeletCaller & NodeContext,
+  of: { readonly name: string; readonly standby: string; readonly at: string },
+  volume: PersistentVolume,
+  copy: VolumeCopy,
+): Promise<void> {
+  const kept = await setCopyAside(caller, of, volume, copy);
+  await changeVolume(caller.client, volume, (record) => keepNewerCopy(record, kept, of.at));
+}
+
+export const isCopySetAside = (volume: PersistentVolume, standby: string, copy: VolumeCopy): boolean =>
+  volumeRecordOf(volume).former.some(({ location }) => location === `${standby}/${directoryFor(volume, copy)}`);
+
+async function setCopyAside(
+  caller: KubeletCaller,
+  { name, standby }: { readonly name: string; readonly standby: string },
+  volume: PersistentVolume,
+  copy: VolumeCopy,
+): Promise<FormerCopy> {
+  const { directory: sourceDirectory, generation, copyTime: dataTime } = copy;
+  const targetDirectory = directoryFor(volume, copy);
+  const volumes = [{ sourceDirectory, targetDirectory, generation, capacityBytes: storageBytes(volume.spec.capacity) }];
+  await callKubelet(caller, standby, standbyRoutes.promote, { name, volumes });
+  return { location: `${standby}/${targetDirectory}`, mayBeNewer: true, cause: "found", dataTime };
+}
+
+const directoryFor = (volume: PersistentVolume, { generation }: VolumeCopy): string =>
+  newVolumeDirectoryName(volume, generation.slice(0, 8), true);

@@ -49,31 +49,40 @@ export function constraintsAnnotationOf(volume: PersistentVolume, pods: readonly
   return lengthOf(texts) <= volumeLengthMax ? `[${[...texts].toSorted().join()}]` : null;
 }
 
-/** Returns a function that says why a node must not hold the group's volumes, if so. */
-export function standbyRestrictionOf({ members, pods }: ReplicationGroup): (node: Node) => string | undefined {
-  const tooLarge = () => "the node affinities and tolerations of the pods are too large to check";
-  const claimsByText = new Map<string, string>();
-  for (const { volume } of members) {
-    const text = constraintsAnnotationOf(volume, pods);
-    if (text === null && pods.some((pod) => usesVolume(pod, volume) && !isMountOnlyPod(pod))) return tooLarge;
-    claimsByText.getOrInsert(text ?? "[]", volume.spec.claimRef!.name!);
-  }
-  if (lengthOf(claimsByText.keys()) > groupLengthMax) return tooLarge;
-
-  const rules = [...claimsByText].map(([text, claim]) => {
-    const constraints = tryDecodeJson(v.array(opaqueObject<Constraints>()), text) ?? [];
-    return { claim, predicates: constraints.map((each) => predicateOf(each as Constraints)) };
+/** Returns a function that says why a node must not hold volumes of the group, by directory. */
+export function standbyRestrictionsOf({ members, pods }: ReplicationGroup): (node: Node) => Map<string, string> {
+  const texts = new Set<string>();
+  const rules = new Map<string, readonly ((node: Node) => boolean)[]>();
+  const parse = (text: string) =>
+    (tryDecodeJson(v.array(opaqueObject<Constraints>()), text) ?? []).map((each) => predicateOf(each as Constraints));
+  const checks = members.map(({ volume, directory }) => {
+    const known = constraintsAnnotationOf(volume, pods);
+    const text = known ?? "[]";
+    const isTooLarge =
+      (known === null && pods.some((pod) => usesVolume(pod, volume) && !isMountOnlyPod(pod))) ||
+      lengthOf(new Set([...texts, text])) > groupLengthMax;
+    if (!isTooLarge) texts.add(text);
+    const predicates = isTooLarge ? undefined : rules.getOrInsertComputed(text, parse);
+    return { directory, claim: volume.spec.claimRef!.name!, predicates };
   });
   return ({ metadata, spec }) => {
     // A node may remove its host name label, which would satisfy `NotIn`.
     const labels = { "kubernetes.io/hostname": metadata.name, ...metadata.labels };
     const taints = spec?.taints?.filter((taint) => !isTemporary(taint));
     const node = { metadata: { ...metadata, labels }, spec: { taints } };
-    for (const { claim, predicates } of rules) {
+    const allowed = new Set(rules.values().filter((predicates) => predicates.every((allows) => allows(node))));
+    const reasonOf = ({ claim, predicates }: (typeof checks)[number]): string | undefined => {
+      if (predicates === undefined)
+        return `the node affinities and tolerations of the pods of ${claim} are too large to check`;
       if (predicates.length === 0) return `no pod uses ${claim}, so the nodes that may hold it are unknown`;
-      if (!predicates.every((allows) => allows(node))) return `a pod of ${claim} may not run on ${metadata.name}`;
+      return allowed.has(predicates) ? undefined : `a pod of ${claim} may not run on ${metadata.name}`;
+    };
+    const reasons = new Map<string, string>();
+    for (const check of checks) {
+      const reason = reasonOf(check);
+      if (reason !== undefined) reasons.set(check.directory, reason);
     }
-    return undefined;
+    return reasons;
   };
 }
 

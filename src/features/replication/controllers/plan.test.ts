@@ -14,7 +14,7 @@ describe("a silent primary", () => {
     primary: node(),
     silentForMs: 12_100,
     isFenced: true,
-    isMoving: false,
+    holder: undefined,
     pods: [],
     copy: { ageMs: 20_000 },
     maxLagMs: 60_000,
@@ -30,7 +30,8 @@ describe("a silent primary", () => {
     ["waits if the copy's age is unknown", { copy: {} }, { type: "refuse" }],
     ["waits without a complete copy", { copy: undefined }, { type: "refuse" }],
     ["waits without a fence", { isFenced: false }, { type: "refuse" }],
-    ["waits during a move", { isMoving: true }, { type: "refuse" }],
+    ["waits during a move", { holder: { kind: "move", name: "a" } }, { type: "refuse" }],
+    ["waits if the copy is damaged", { copy: { ageMs: 0, isDamaged: true } }, { type: "refuse" }],
     ["waits if its Node was deleted", { primary: undefined }, { type: "refuse" }],
     ["waits if it keeps its pods", { primary: node({ [keepPodsLabel]: "true" }) }, { type: "refuse" }],
   ])("%s", (_, changes, expected) => {

@@ -3,18 +3,21 @@
  * (docs/internals/volumes.md#the-order-of-a-failover). Pure.
  */
 import {
+  describeHolder,
   fenceTimeoutMsOf,
   findCondition,
   isInAllowedTopologies,
   isNodeReady,
   serverLabel,
   volumeFenceMs,
+  type VolumeHolder,
 } from "#api/index.ts";
 import { hasKeepPodsLabel, keepPodsLabel } from "#api/kubun/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { StorageClass } from "#api/types/storage.v1.ts";
 import { fenceExpiryMs } from "#control/controllers/public.ts";
 import { parseDuration } from "#lib/base/index.ts";
+import type { SetCopy } from "./conditions.ts";
 
 export interface ReplicationPolicy {
   readonly intervalMs: number;
@@ -79,10 +82,9 @@ export interface FailoverInput {
   readonly silentForMs: number;
   /** Whether the primary's inventory marks all volumes as fenced. */
   readonly isFenced: boolean;
-  readonly isMoving: boolean;
+  readonly holder: VolumeHolder | undefined;
   readonly pods: readonly Pod[];
-  /** Undefined unless the standby has all volumes. `ageMs` is an upper bound, and undefined if it is unknown. */
-  readonly copy: { readonly ageMs?: number | undefined } | undefined;
+  readonly copy: Pick<SetCopy, "ageMs" | "isDamaged"> | undefined;
   readonly maxLagMs: number;
 }
 
@@ -91,18 +93,36 @@ export type FailoverDecision =
   | { readonly type: "wait"; readonly ms: number }
   | { readonly type: "refuse"; readonly reason: string };
 
-/** Decides whether the volumes of a primary that does not respond fail over automatically. */
+/** Decides whether a set of volumes, whose primary does not respond, fails over automatically. */
 export function decideFailover(input: FailoverInput): FailoverDecision {
-  const { primary, silentForMs, isFenced, isMoving, pods, copy, maxLagMs } = input;
+  const { primary, silentForMs, isFenced, holder, pods, copy, maxLagMs } = input;
   const refuse = (reason: string): FailoverDecision => ({ type: "refuse", reason });
   if (copy === undefined) return refuse("the standby does not have a copy of every volume");
+  if (copy.isDamaged) return refuse("some files of the standby's copy are damaged");
   if (primary === undefined) return refuse("the Node was deleted, so its fence is unknown");
   if (hasKeepPodsLabel(primary)) return refuse(`the node has the label ${keepPodsLabel}`);
   if (!isFenced) return refuse("the node was stopped on purpose or had no fence, so its pods may still run");
-  if (isMoving) return refuse("a volume is being moved");
+  if (holder) return refuse(`a volume ${describeHolder(holder)}`);
   if (copy.ageMs === undefined) return refuse("the standby has restarted, so the age of its copy is unknown");
   // The silence is not lag: a node without power writes nothing, and a partitioned node only until its fence expires.
   if (copy.ageMs - silentForMs > maxLagMs) return refuse(`the copy was more than ${maxLagMs / 1000} s behind`);
   const ms = fenceExpiryOf(pods) - silentForMs;
   return ms > 0 ? { type: "wait", ms } : { type: "start" };
+}
+
+/** A passing I/O error, or a writer that the node stops by itself, must not move the pods. */
+const handoverAfterMs = 15_000;
+
+export interface HandoverInput extends Pick<FailoverInput, "holder" | "pods" | "copy" | "maxLagMs"> {
+  /** How long the primary's pool has been unwritable, or its disk under pressure. */
+  readonly faultForMs: number;
+  readonly hasPoolFault: boolean;
+}
+
+/** Decides whether a set of volumes leaves a primary that responds, but cannot serve it. */
+export function shouldHandOver({ faultForMs, hasPoolFault, holder, pods, copy, maxLagMs }: HandoverInput): boolean {
+  // Disk pressure does no harm until it keeps a pod from running.
+  const isDown = hasPoolFault || (pods.length > 0 && pods.every(({ spec }) => !spec.nodeName));
+  if (!isDown || faultForMs < handoverAfterMs || holder || copy?.ageMs === undefined || copy.isDamaged) return false;
+  return copy.ageMs - faultForMs <= maxLagMs;
 }

@@ -8,47 +8,49 @@
  *
  * A primary that lifts its fence first withdraws its mark and then reads the pods. This code first marks the pods and
  * then reads the mark. At least one of them therefore sees the other's write, and the pods never run on both nodes.
+ *
+ * In a handover, the primary responds. So the pods stop before the new directories are created, and a last cycle runs.
  */
 import { changeVolume, resourceReferences, switchVolumes, undefinedIfNotFound, wakePods } from "#api/client/index.ts";
 import {
   formatTime,
   holdVolume,
   isFenceable,
+  isReason,
   localVolumeInventories,
   releaseVolume,
   singleWriterVolumesOf,
   usesVolume,
+  type VolumeCommit,
   VolumeConflictError,
   type VolumeLookup,
   volumeRecordOf,
 } from "#api/index.ts";
 import { callKubelet } from "#api/kubelet/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
-import {
-  type ControllerContext,
-  deleteObject,
-  evictPod,
-  type HeartbeatTracker,
-  discardUnusedDirectory,
-} from "#control/controllers/public.ts";
+import { deleteObject, evictPod, type HeartbeatTracker, discardUnusedDirectory } from "#control/controllers/public.ts";
 import { raceTimeout } from "#lib/base/index.ts";
 import {
+  type PromotedVolume,
   type Promotion,
   standbyRoutes,
   type VolumeReplication,
   volumeReplications,
   type VolumeReplicationStatus,
 } from "../api/index.ts";
-import { describeFailure } from "./cycles.ts";
-import { fencedDirectoriesOf } from "./group.ts";
+import { describeFailure, type NodeContext } from "./context.ts";
+import { fencedDirectoriesOf, type ReplicationGroup } from "./group.ts";
+import { runFinalCycle } from "./handover.ts";
 import { fenceExpiryOf } from "./plan.ts";
 
 const { nodes: nodeResource, persistentVolumes: volumeResource, pods: podResource } = resourceReferences;
 
 const discardMsMax = 5_000;
+/** Not a reason to cancel, but to come back. */
+const pending = Symbol("pending");
 const holder = { kind: "failover" } as const;
 
-export interface PromoterContext extends Pick<ControllerContext, "world" | "client"> {
+export interface PromoterContext extends NodeContext {
   readonly heartbeats: HeartbeatTracker;
   readonly storage: VolumeLookup;
 }
@@ -64,9 +66,16 @@ export class Promoter {
   }
 
   /** Finishes or cancels the failover, if there is one. Otherwise unblocks the `blocked` volumes. */
-  static async resume(context: PromoterContext, name: string, blocked: readonly PersistentVolume[]): Promise<void> {
+  static async resume(
+    context: PromoterContext,
+    name: string,
+    { group, blocked }: { readonly group: ReplicationGroup; readonly blocked: readonly PersistentVolume[] },
+  ): Promise<void> {
     const replication = await undefinedIfNotFound(context.client.get(volumeReplications, { name }));
-    if (replication?.status?.promotion) return new Promoter(context, replication).#run();
+    if (replication?.status?.promotion) {
+      const promoter = new Promoter(context, replication);
+      return promoter.#run(group).catch((error: unknown) => promoter.#reportStall(error));
+    }
     const { client, world } = context;
     const unblock = async (volume: PersistentVolume) =>
       wakePods(
@@ -85,14 +94,15 @@ export class Promoter {
     return this.#replication.status!.standby!;
   }
 
-  async #run(): Promise<void> {
+  async #run(group: ReplicationGroup): Promise<void> {
     const { client } = this.#context;
     const { metadata, spec } = this.#replication;
     if (spec.promote) {
       const patch = { metadata: { resourceVersion: metadata.resourceVersion }, spec: { promote: null } };
       this.#replication = await client.patch(volumeReplications, { name: metadata.name }, patch, { type: "merge" });
     }
-    const refusal = this.#promotion.committed ? undefined : await this.#prepare();
+    const refusal = this.#promotion.committed ? undefined : await this.#prepare(group);
+    if (refusal === pending) return;
     if (refusal === undefined) await this.#finish();
     const { volumes } = this.#promotion;
     const message = refusal && `the failover was canceled: ${refusal}`;
@@ -103,6 +113,7 @@ export class Promoter {
       standby,
       checkedDirectories,
       formerStandby: undefined,
+      lineage: undefined,
       copyTime: undefined,
     };
     await this.#writeStatus({ phase: "Waiting", promotion: undefined, message, promotionError: message, ...spent });
@@ -110,8 +121,17 @@ export class Promoter {
     if (refusal !== undefined) await this.#discardDirectories(volumes);
   }
 
+  /** Tells `agent status` why the failover does not finish, and rejects. */
+  async #reportStall(error: unknown): Promise<never> {
+    const message = describeFailure(error);
+    const { promotion, message: old } = this.#replication.status!;
+    if (promotion && message !== old && !isReason(error, "Conflict"))
+      await Promise.allSettled([this.#writeStatus({ message })]);
+    throw error;
+  }
+
   /** Returns why the failover cannot go ahead, or commits it. */
-  async #prepare(): Promise<string | undefined> {
+  async #prepare(group: ReplicationGroup): Promise<string | typeof pending | undefined> {
     const { client, world } = this.#context;
     const { name } = this.#replication.metadata;
     const { nodeName } = this.#replication.spec;
@@ -126,7 +146,11 @@ export class Promoter {
     }
 
     // A pod that is missing from this list will see the blocked volumes, and will not mount them.
-    const pods = await this.#podsOnPrimary(volumes);
+    const { stoppedPods, handover, finalCycle } = this.#promotion;
+    const pods = (await this.#podsOnPrimary(volumes)).filter(
+      ({ metadata }) => stoppedPods?.includes(metadata.uid) ?? true,
+    );
+    if (handover && !stoppedPods) await this.#advance({ stoppedPods: pods.map(({ metadata }) => metadata.uid) });
     const message = `The pod's volumes fail over from node ${nodeName} to ${this.#standby}`;
     const disruption = { reason: "VolumeFailover", message, nowMs: world.clock.now() };
     // The namespace's quota or policies can refuse the pod's condition, which only explains the deletion.
@@ -136,12 +160,17 @@ export class Promoter {
     if (!isFenced && !this.#promotion.manual) return `${nodeName} has returned or has lifted its fence`;
 
     try {
+      if (handover && finalCycle === undefined) {
+        const outcome = await runFinalCycle(this.#context, this.#replication, { group, pods, isFenced });
+        if (outcome === undefined) return pending;
+        await this.#advance(outcome);
+      }
       const request = { name, volumes: [...this.#promotion.volumes] };
       await callKubelet(this.#context, this.#standby, standbyRoutes.promote, request);
     } catch (error) {
       return `${this.#standby}: ${describeFailure(error)}`;
     }
-    await this.#writeStatus({ promotion: { ...this.#promotion, committed: true, fenced: isFenced } });
+    await this.#advance({ committed: true, fenced: isFenced });
     return undefined;
   }
 
@@ -157,15 +186,14 @@ export class Promoter {
   async #finish(): Promise<void> {
     const { client, world, storage } = this.#context;
     const { spec, status } = this.#replication;
-    const { manual: isManual, fenced: isFenced } = this.#promotion;
+    const { manual: isManual, handover: isHandover, finalCycle, fenced: isFenced } = this.#promotion;
     const nowMs = world.clock.now();
-    const kept = {
-      mayBeNewer: true,
-      cause: isManual ? "restore" : "failover",
-      dataTime: formatTime(nowMs),
-      rewoundTo: status!.copyTime,
-      isUnreported: true,
-    } as const;
+    const dataTime = formatTime(nowMs);
+    const keptOf = ({ copyTime = status!.copyTime, idle: isIdle }: PromotedVolume): VolumeCommit["kept"] => {
+      if (finalCycle === "Succeeded") return { mayBeNewer: false, cause: "failover", dataTime };
+      const cause = isManual && !isHandover ? "restore" : isIdle ? "idle-failover" : "failover";
+      return { mayBeNewer: true, cause, dataTime, rewoundTo: copyTime, isUnreported: true };
+    };
     // Once a volume was released, something else may have taken it.
     const switches = (await this.#volumes()).filter(({ volume, from, to }) => {
       const record = volumeRecordOf(volume);
@@ -177,7 +205,7 @@ export class Promoter {
     await switchVolumes(
       client,
       holder,
-      switches.map((each) => ({ ...each, nowMs, kept })),
+      switches.map(({ promoted, ...each }) => ({ ...each, nowMs, kept: keptOf(promoted) })),
       isLost,
     );
     world.log.warn("replicated volumes failed over", { ...spec, standby: this.#standby, copyTime: status!.copyTime });
@@ -185,17 +213,18 @@ export class Promoter {
 
   /** Returns the volumes that still exist. */
   async #volumes() {
-    const read = async ({ name, sourceDirectory, targetDirectory }: Promotion["volumes"][number]) => {
+    const read = async (promoted: PromotedVolume) => {
+      const { name, sourceDirectory, targetDirectory } = promoted;
       const volume = await undefinedIfNotFound(this.#context.client.get(volumeResource, { name }));
       const from = `${this.#replication.spec.nodeName}/${sourceDirectory}`;
-      return volume ? [{ volume, from, to: `${this.#standby}/${targetDirectory}` }] : [];
+      return volume ? [{ promoted, volume, from, to: `${this.#standby}/${targetDirectory}` }] : [];
     };
     return (await Promise.all(this.#promotion.volumes.map(read))).flat();
   }
 
   /** No pod has seen these directories. If one remains, its node reports it as unknown. */
   async #discardDirectories(volumes: Promotion["volumes"]): Promise<void> {
-    const remove = ({ targetDirectory: directory }: Promotion["volumes"][number]) =>
+    const remove = ({ targetDirectory: directory }: PromotedVolume) =>
       discardUnusedDirectory(this.#context, { nodeName: this.#standby, kind: "localVolumes", directory });
     const result = Promise.allSettled(volumes.map(remove));
     await raceTimeout(this.#context.world.clock, discardMsMax, { result, late: undefined });
@@ -206,6 +235,10 @@ export class Promoter {
     const fieldSelector = `spec.nodeName=${nodeName}`;
     const { items } = await this.#context.client.list(podResource, { namespace, fieldSelector });
     return items.filter((pod) => volumes.some((volume) => usesVolume(pod, volume)));
+  }
+
+  #advance(change: Partial<Promotion>): Promise<void> {
+    return this.#writeStatus({ promotion: { ...this.#promotion, ...change } });
   }
 
   async #writeStatus(change: Partial<VolumeReplicationStatus>): Promise<void> {

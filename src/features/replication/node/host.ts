@@ -6,7 +6,9 @@ export type Peer = Awaited<ReturnType<ResolvePeer>>;
 /** What replication needs of its machine. A pool that is busy can block any of it, so little is synchronous. */
 export interface ReplicationHost {
   readonly hasBtrfs: () => boolean;
-  /** Reports whether a subvolume differs from its snapshot, including writes that are still in the page cache. */
+  /** Writes the page cache of the path's file system to disk. */
+  flush(path: string): Promise<void>;
+  /** Reports whether a subvolume differs from its snapshot, as of the last `flush`. */
   hasChanged(subvolume: string, snapshot: string): Promise<boolean>;
   /** Creates the subvolume and its parents, unless it exists. */
   ensureSubvolume(path: string): Promise<void>;
@@ -25,9 +27,6 @@ export interface ReplicationHost {
   ): ReadableStream<Uint8Array>;
   /** Requests a send stream from the primary. */
   fetchStream(peer: Peer, request: StreamRequest, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>;
-  /**
-   * Runs `btrfs receive`, which can reach nothing but the subvolume `directory`, and follows no symlink. The new
-   * snapshot is on disk when this resolves.
-   */
+  /** Runs `btrfs receive`, which can reach nothing but the subvolume `directory`, and follows no symlink. */
   receive(directory: string, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void>;
 }

@@ -27,14 +27,17 @@ test.each([
     world,
     host,
     client: { raw: async () => new Response("ok", { headers: { [clusterIdHeader]: clusterId } }) },
-    pool: { paths: { root: "/pool" } },
+    pool: { paths: { root: "/pool" }, findDamaged: async () => [] },
     localVolumes: {
       fill: async (name: string, request: { label: unknown }) => void labels.set(name, request.label),
       has: async (name: string) => labels.has(name),
     },
   };
   const destroy = (path: string) => host.removeTree(path);
-  const standby = new Standby(kubelet as unknown as KubeletExtensionContext, { destroy } as ReplicationHost);
+  const standby = new Standby(
+    kubelet as unknown as KubeletExtensionContext,
+    { destroy, flush: async () => undefined } as unknown as ReplicationHost,
+  );
   const volumes = [
     { sourceDirectory: "replicated.db", targetDirectory: "replicated.db.new", generation, capacityBytes: 1 },
   ];
@@ -51,7 +54,14 @@ test("an unused copy that cannot be deleted is a problem until a retry succeeds"
   host.put("/pool/received/shop.m1/replicated.db/0123456789abcdef/rows", "");
   const destroy = mock<ReplicationHost["destroy"]>().mockRejectedValue(new Error("read-only file system"));
   const client = { get: async () => ({ status: { phase: "Current", standby: "m3" } }) };
-  const kubelet = { world, host, client, nodeName: "m2", pool: { paths: { root: "/pool" } } };
+  const kubelet = {
+    world,
+    host,
+    client,
+    nodeName: "m2",
+    pool: { paths: { root: "/pool" } },
+    localVolumes: { mounts: {} },
+  };
   const extension = replicationExtension({ destroy } as unknown as ReplicationHost);
   extension.start!(kubelet as unknown as KubeletExtensionContext);
 

@@ -12,6 +12,7 @@ import {
   standbysOf,
   type VolumeReplication,
   volumeReplications,
+  volumeSetsFeature,
 } from "../api/index.ts";
 import type { ReplicationHost } from "./host.ts";
 import { Primary } from "./primary.ts";
@@ -48,7 +49,9 @@ export function replicationExtension(host: ReplicationHost): KubeletExtension {
         const path = role.tree.pathOf(name);
         unused.add(path);
         if (suspects.has(path))
-          await role.remove(name).catch((error: unknown) => failures.push(`${path}: ${errorMessage(error)}`));
+          await role
+            .remove(name, replication?.status?.lineage)
+            .catch((error: unknown) => failures.push(`${path}: ${errorMessage(error)}`));
       }
     }
     await removeFrom(primary, (of) => of?.status?.standby === undefined);
@@ -62,12 +65,13 @@ export function replicationExtension(host: ReplicationHost): KubeletExtension {
   }
 
   return {
-    declaredFeatures: () => (host.hasBtrfs() ? [replicatedVolumesFeature] : []),
+    declaredFeatures: () => (host.hasBtrfs() ? [replicatedVolumesFeature, volumeSetsFeature] : []),
     problems: () => problems,
     start(kubelet) {
       const { clock, log } = kubelet.world;
       primary = new Primary(kubelet, host);
       standby = new Standby(kubelet, host);
+      kubelet.localVolumes.mounts.admitReplicated = (pod, volume, signal) => primary.gate.admit(pod, volume, signal);
       cancel = repeat(clock, collectMs, () =>
         collect(kubelet).catch((error: unknown) => log.warn("failed to list volume copies", { error })),
       );
@@ -77,6 +81,7 @@ export function replicationExtension(host: ReplicationHost): KubeletExtension {
       standby?.stop();
     },
     routes({ volumeFences, started }, router) {
+      router.serve(primaryRoutes.state, ({ name }) => primary.state(name));
       router.serve(primaryRoutes.capture, (request, signal) => primary.capture(touch(request), signal));
       router.serve(primaryRoutes.fence, async ({ name, volumes }) => {
         await started;
@@ -93,7 +98,7 @@ export function replicationExtension(host: ReplicationHost): KubeletExtension {
       });
     },
     async metrics() {
-      const ages = [...(standby?.ages() ?? [])];
+      const ages = (await standby?.ages()) ?? [];
       if (ages.length === 0) return "";
       const registry = new Registry();
       const lag = registry.gauge("kubun_volume_standby_lag_seconds", "Age of this node's copy of replicated volumes");

@@ -20,6 +20,14 @@ const commands = { subvolume: 1, snapshot: 2, symlink: 8, write: 15, end: 21 } a
 const rootCommands: ReadonlySet<number> = new Set([13, 14, 18, 19, 20]);
 const attributes = { path: 15, pathTo: 16, pathLink: 17, clonePath: 22, cloneLength: 24 } as const;
 
+export class CopyTooLargeError extends Error {
+  override readonly name = "CopyTooLargeError";
+
+  constructor(reason: string) {
+    super(`${reason}; increase the size of the claim`);
+  }
+}
+
 export class SendStreamChecker {
   readonly #name: Buffer;
   readonly #bytesMax: number;
@@ -89,7 +97,7 @@ export class SendStreamChecker {
     }
 
     if (this.#chargedBytes > this.#bytesMax)
-      throw new Error(`the changes exceed ${formatBytes(this.#bytesMax)}; increase the size of the claim`);
+      throw new CopyTooLargeError(`the changes exceed ${formatBytes(this.#bytesMax)}`);
     this.#state = command === commands.end ? "ended" : "changes";
   }
 }

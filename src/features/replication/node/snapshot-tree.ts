@@ -29,19 +29,20 @@ export class SnapshotTree {
     return (await this.#files.list(this.pathOf(name, directory))).includes(generation);
   }
 
-  /** Deletes all other snapshots of the replication. Files whose names start with a dot remain. */
-  async keepOnly(name: string, kept: readonly VolumeSnapshot[]): Promise<void> {
-    for (const directory of await this.#files.list(this.pathOf(name))) {
-      if (directory.startsWith(".")) continue;
-      const generations = kept.filter((each) => each.directory === directory).map(({ generation }) => generation);
-      for (const generation of await this.#files.list(this.pathOf(name, directory)))
-        if (!generations.includes(generation)) await this.#host.destroy(this.pathOf(name, directory, generation));
-      if (generations.length === 0) await this.#host.destroy(this.pathOf(name, directory));
-    }
+  async directoriesOf(name: string): Promise<readonly string[]> {
+    return (await this.#files.list(this.pathOf(name))).filter((each) => !each.startsWith("."));
+  }
+
+  /** Deletes the directory's snapshots, except those in `kept`. */
+  async keepOnly(name: string, directory: string, kept: readonly VolumeSnapshot[]): Promise<void> {
+    const generations = kept.filter((each) => each.directory === directory).map(({ generation }) => generation);
+    for (const generation of await this.#files.list(this.pathOf(name, directory)))
+      if (!generations.includes(generation)) await this.#host.destroy(this.pathOf(name, directory, generation));
+    if (generations.length === 0) await this.#host.destroy(this.pathOf(name, directory));
   }
 
   async remove(name: string): Promise<void> {
-    await this.keepOnly(name, []);
+    for (const directory of await this.directoriesOf(name)) await this.keepOnly(name, directory, []);
     await this.#files.removeTree(this.pathOf(name));
   }
 }

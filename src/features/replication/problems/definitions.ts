@@ -22,6 +22,12 @@ export const replicationProblemDefinitions = {
     remedy:
       "Fix the cause given in the message. Automatic failover needs three nodes, and room for the pods on the standby.",
   },
+  FailoverStalled: {
+    severity: "critical",
+    what: "The volume's failover from {node} to {standby} has not finished, so its pods cannot start.",
+    remedy:
+      "Fix the cause given in the message, and kubun continues. If there is none, it waits for the pods to stop, or for their last writes.",
+  },
   StandbyCopyNotSetAside: {
     severity: "warning",
     dependsOn: nodeDownCodes,

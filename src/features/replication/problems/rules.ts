@@ -1,8 +1,8 @@
 /** Reports replicated volumes that would not survive the loss of their node. */
 import type { RuleContext } from "#api/problems/index.ts";
-import { isLocalVolumeUsed, localVolumeAnnotations, localVolumeNodeOf } from "#api/index.ts";
+import { isLocalVolumeUsed, localVolumeNodeOf, volumeHolderOf } from "#api/index.ts";
 import { lostDirectoriesOn } from "../api/lost-files.ts";
-import { replicationNameOfVolume } from "../api/volume-replication.ts";
+import { replicationFor, replicationNameOfVolume } from "../api/volume-replication.ts";
 import type { ReplicationFinding } from "./definitions.ts";
 import type { ReplicationState } from "./state.ts";
 
@@ -12,19 +12,22 @@ export function* replicationProblems(state: ReplicationState, context: RuleConte
   const replications = new Map(state.volumeReplications.map((each) => [each.metadata.name, each]));
   for (const volume of state.persistentVolumes ?? []) {
     const name = replicationNameOfVolume(volume);
-    const { annotations = {} } = volume.metadata;
     if (name === undefined || volume.status?.phase !== "Bound" || !isLocalVolumeUsed(volume)) continue;
     // A volume that has just moved gets its VolumeReplication within moments.
     const replication = replications.get(name);
-    if (replication === undefined || annotations[localVolumeAnnotations.moving]) continue;
+    if (replication === undefined) continue;
 
-    const { phase, message: detail, standby = "", copyTime = "", lastTransitionTime } = replication.status ?? {};
+    const { status } = replicationFor(replication, volume.metadata.name);
+    const { phase, message: detail, standby = "", copyTime = "", lastTransitionTime, promotion } = status ?? {};
     const since = lastTransitionTime ?? replication.metadata.creationTimestamp;
     const node = localVolumeNodeOf(volume);
     const { namespace = "", name: claimName = "" } = volume.spec.claimRef!;
     const object = { kind: "PersistentVolumeClaim", namespace, name: claimName };
     const common = { object, since, detail, command: `agent describe volumereplication ${name}` };
-    if (phase === "Unprotected" || (phase === undefined && context.isOverdue(since)))
+    if (promotion?.volumes.some((each) => each.name === volume.metadata.name) && context.isOverdue(since))
+      yield { code: "FailoverStalled", ...common, parameters: { standby, node } };
+    else if (volumeHolderOf(volume)) continue;
+    else if (phase === "Unprotected" || (phase === undefined && context.isOverdue(since)))
       yield { code: "VolumeUnprotected", ...common, parameters: { node } };
     else if (phase === "Behind" && context.isOverdue(since))
       yield { code: "StandbyBehind", ...common, node: standby, parameters: { standby, copyTime } };

@@ -13,14 +13,18 @@ export const volumeDeleteCommand = syntax.plans(planDeletion);
 
 async function planDeletion(io: Io, location: string, options: Options): Promise<Plan> {
   const { client } = await openSession(io, options);
-  const { nodeName, kind, name, claim, copyTime, hasNewerFiles } = findUnknownDirectory(
+  const { nodeName, kind, name, claim, copyTime, hasNewerFiles, isNeeded } = findUnknownDirectory(
     await readVolumeOverview(client),
     location,
   );
   const data = { node: nodeName, directory: name, claim };
   const origin = claim ? ` Their last claim was ${claim}.` : "";
   const age = copyTime ? ` They are a standby copy from ${copyTime}.` : "";
-  const risk = hasNewerFiles || copyTime ? " They may hold the only copy of its last writes before a restore." : "";
+  const risk = isNeeded
+    ? " The claim's current files are damaged or older, so these may be the only good ones."
+    : hasNewerFiles || copyTime
+      ? " They may hold the only copy of its last writes before a restore."
+      : "";
   return {
     interaction: "confirm",
     describe: () => ({ text: `This permanently deletes the files in ${location}.${origin}${age}${risk}\n`, data }),

@@ -6,7 +6,7 @@ import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { formatData, formatTable, isDataFormat } from "#cli/output/index.ts";
 import { backupRules, isInFuture } from "#features/backup/api/index.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
-import { generationOf, standbyRoutes, type StandbyState } from "#features/replication/api/index.ts";
+import { standbyRoutes, type StandbyState, volumeCopyOf } from "#features/replication/api/index.ts";
 import { formatBytes } from "#lib/base/index.ts";
 import { type VolumeListRow, volumeListRows } from "../problems/overview.ts";
 import { readVolumes } from "./directories.ts";
@@ -63,7 +63,7 @@ function withLag({ clock }: Io, client: Client, rows: readonly VolumeListRow[]):
     const ask = () =>
       callKubelet({ world: { clock }, client }, standby, standbyRoutes.state, { name }).catch(() => undefined);
     const copy = (await states.getOrInsertComputed(name, ask))?.copy;
-    const ageMs = generationOf(copy?.snapshots, row.directory) === undefined ? undefined : copy!.ageMs;
+    const ageMs = volumeCopyOf(copy, row.directory)?.ageMs;
     return ageMs === undefined ? row : { ...row, lagSeconds: Math.round(ageMs / 1000) };
   };
   return Promise.all(rows.map(read));

@@ -1,5 +1,5 @@
 /** `agent volume restore --standby`: asks the replication controller for a failover, and waits for it. */
-import { resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
+import { type Client, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
 import { controllerOf, isNodeReady, keyOf, localDirectoryOf, usesVolume } from "#api/index.ts";
 import { callKubelet } from "#api/kubelet/index.ts";
 import { parseClaimName } from "#cli/commands/index.ts";
@@ -11,7 +11,7 @@ import {
   openSession,
 } from "#cli/connection/index.ts";
 import { type Io, type Plan, UsageError } from "#cli/index.ts";
-import { generationOf, standbyRoutes, volumeReplications } from "#features/replication/api/index.ts";
+import { primaryRoutes, standbyRoutes, volumeCopyOf, volumeReplications } from "#features/replication/api/index.ts";
 import { readVolumeOverview } from "./directories.ts";
 
 interface PromotionOptions extends ConnectionOptions {
@@ -42,9 +42,14 @@ export async function planPromotion(io: Io, argument: string, options: Promotion
   await checkNodeIsReady(client, standby);
   const { name } = replication.metadata;
   const { copy } = await callKubelet({ world: io, client }, standby, standbyRoutes.state, { name });
-  if (copy === undefined || generationOf(copy.snapshots, directory) === undefined)
+  const { copyTime } = volumeCopyOf(copy, directory) ?? {};
+  if (copyTime === undefined)
     throw new UsageError(`${standby} has no copy of ${claimName} yet; omit --standby to restore a backup`);
-  const members = volumes.filter((each) => each.replication === replication).map(({ volume }) => volume);
+  const copies = volumes.flatMap(({ volume, ...each }) => {
+    const own = each.replication?.metadata.name === name ? volumeCopyOf(copy, each.directory) : undefined;
+    return own ? { ...own, volume, claim: volume.spec.claimRef!.name! } : [];
+  });
+  const members = copies.map(({ volume }) => volume);
   const remainingPods = async () =>
     (await client.list(pods, { namespace })).items.filter(
       (pod) => pod.spec.nodeName === nodeName && members.some((volume) => usesVolume(pod, volume)),
@@ -54,12 +59,16 @@ export async function planPromotion(io: Io, argument: string, options: Promotion
     throw new UsageError(`no controller would create the pod ${keyOf(bare)} again; allow that with --force`);
 
   const claims = members.map(({ spec }) => spec.claimRef!.name!);
-  const data = { namespace, claims, node: standby, copyTime: copy.copyTime };
+  const data = { namespace, claims, node: standby, copyTime };
   const alternative =
-    found.state === "Present"
+    found.state === "Present" && !found.damage && !(await hasPoolFault(io, client, nodeName, name))
       ? `${nodeName} is ready, so "agent volume move ${claimName} -n ${namespace}" would lose no writes.\n`
       : "";
-  const text = `The pods of ${claims.join(", ")} will restart on ${standby}, without what they wrote after ${copy.copyTime}. The files on ${nodeName} will be kept.\n${alternative}`;
+  const notes = copies.flatMap((each) => [
+    each.copyTime < copyTime ? `The copy of ${each.claim} is older: it has the writes before ${each.copyTime}.\n` : "",
+    each.isDamaged ? `Some files in the copy of ${each.claim} are damaged.\n` : "",
+  ]);
+  const text = `The pods of ${claims.join(", ")} will restart on ${standby}, without what they wrote after ${copyTime}. The files on ${nodeName} will be kept.\n${notes.join("")}${alternative}`;
   return {
     interaction: "confirm",
     describe: () => ({ text, data }),
@@ -87,3 +96,10 @@ export async function planPromotion(io: Io, argument: string, options: Promotion
     },
   };
 }
+
+/** A move cannot leave such a node. */
+const hasPoolFault = (io: Io, client: Client, nodeName: string, name: string): Promise<boolean> =>
+  callKubelet({ world: io, client }, nodeName, primaryRoutes.state, { name }).then(
+    ({ poolFault }) => poolFault !== undefined,
+    () => false,
+  );

@@ -125,6 +125,7 @@ async function planRestore(io: Io, argument: string, options: Options): Promise<
     nodeName: oldNode,
     directory: oldDirectory,
   } = surveyed.volumes.find((each) => each.volume.metadata.uid === volume.metadata.uid)!;
+  const hasFiles = state === "Present" || state === "Conflict";
   const record = volumeRecordOf(volume);
   if (record.holder !== undefined && record.holder.kind !== "conflict" && !isHeldBy(record, holder))
     throw new UsageError(`the volume ${describeHolder(record.holder)}; wait until that has finished`);
@@ -146,7 +147,7 @@ async function planRestore(io: Io, argument: string, options: Options): Promise<
     ? `The claim ${claimName} has these files already. Its pods will be restarted.${record.holder?.kind === "conflict" ? " The newer files will be kept, but not used." : ""}\n`
     : `The pods of the claim ${claimName} will restart with ${options.directory ?? "an empty volume"}. Any current files will be set aside.\n`;
   return {
-    interaction: state === "Present" ? "confirm" : "quiet",
+    interaction: hasFiles ? "confirm" : "quiet",
     describe: () => ({ text, data }),
     async apply(print) {
       const nowMs = Date.now();
@@ -158,8 +159,7 @@ async function planRestore(io: Io, argument: string, options: Options): Promise<
 
       const outcome = directory ? `has the files of ${options.directory}` : `is empty, on ${location.nodeName}`;
       print({ text: `persistentvolumeclaim/${claimName} ${outcome}\n`, data });
-      if (state === "Present" && !isSwitched)
-        io.out(describeSetAside(namespace, claimName, `${oldNode}/${oldDirectory}`));
+      if (hasFiles && !isSwitched) io.out(describeSetAside(namespace, claimName, `${oldNode}/${oldDirectory}`));
       if (state === "NodeLost") {
         io.out(`If ${oldNode} returns, its files are kept in ${oldNode}/${oldDirectory}, and are not mounted.\n`);
         if (pods.some(({ spec }) => spec?.nodeName === oldNode)) {

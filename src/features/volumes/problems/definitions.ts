@@ -47,6 +47,22 @@ export const volumeProblemDefinitions = {
     remedy:
       'Bring the node back, or rejoin it with its data directory. If its disk is permanently lost, accept an empty volume elsewhere: "agent volume restore {claim} --empty --node NODE".',
   },
+  VolumeConflict: {
+    severity: "critical",
+    what: "The volume's files in {current} have gone back in time, so its pods are stopped. {directory} is newer: it has the writes up to at least {time}.",
+    remedy:
+      'Use the newer files: "agent volume restore {claim} --directory {directory}". Or go on with the older ones: "agent volume restore {claim} --directory {current}". The other directory is kept.',
+  },
+  VolumeDamagedWithCopy: {
+    severity: "critical",
+    what: "Files of the volume on node {node} are damaged, and cannot be read.",
+    remedy: 'Go back to another copy, which keeps the current files: "{restore}". Then check the disk of {node}.',
+  },
+  VolumeDamaged: {
+    severity: "critical",
+    what: "Files of the volume on node {node} are damaged, and cannot be read. The cluster has no other copy of them.",
+    remedy: "Delete or replace the files in the message. Then check the disk of {node}.",
+  },
   VolumeRewound: {
     severity: "warning",
     what: "A restore took the volume back to {backupTime}. Later writes are only in {directory}.",
@@ -55,9 +71,14 @@ export const volumeProblemDefinitions = {
   },
   VolumeFailedOver: {
     severity: "critical",
-    what: "A failover took the volume back to {backupTime}. Later writes are only in {directory}.",
+    what: "A failover took the volume back to {backupTime}. Any later writes are only in {directory}.",
     remedy:
       'Check what the application has lost. Then acknowledge it with "agent annotate pvc {claim} local.kubun.dev/rewinds-".',
+  },
+  IdleVolumeFailedOver: {
+    severity: "warning",
+    what: "The volume failed over while no pod used it. If one wrote to it after {backupTime}, that is only in {directory}.",
+    remedy: 'Acknowledge it with "agent annotate pvc {claim} local.kubun.dev/rewinds-".',
   },
   VolumeFilesReplaced: {
     severity: "warning",

@@ -36,15 +36,33 @@ export const volumeProblemsKorean: Readonly<Record<keyof typeof volumeProblemDef
     remedy:
       '노드를 되살리거나, 기존 데이터 디렉터리로 다시 조인시키세요. 디스크를 완전히 잃었다면 "agent volume restore {claim} --empty --node NODE"로 다른 노드에서 빈 볼륨으로 시작하세요.',
   },
+  VolumeConflict: {
+    what: "{current}에 있는 볼륨의 파일이 과거로 돌아가, 파드를 멈췄습니다. {directory} 쪽이 더 새롭고, 적어도 {time}까지 쓴 내용이 있습니다.",
+    remedy:
+      '새 파일을 쓰려면 "agent volume restore {claim} --directory {directory}" 명령을, 이전 파일로 계속하려면 "agent volume restore {claim} --directory {current}" 명령을 실행하세요. 다른 디렉터리는 보관됩니다.',
+  },
+  VolumeDamagedWithCopy: {
+    what: "{node} 노드에 있는 볼륨의 파일이 손상되어 읽을 수 없습니다.",
+    remedy:
+      '"{restore}" 명령으로 다른 사본으로 돌아가세요. 현재 파일은 보관됩니다. 그런 다음 {node}의 디스크를 점검하세요.',
+  },
+  VolumeDamaged: {
+    what: "{node} 노드에 있는 볼륨의 파일이 손상되어 읽을 수 없습니다. 클러스터에 다른 사본은 없습니다.",
+    remedy: "메시지에 나온 파일을 삭제하거나 교체하세요. 그런 다음 {node}의 디스크를 점검하세요.",
+  },
   VolumeRewound: {
     what: "복원으로 볼륨이 {backupTime} 시점으로 되돌아갔습니다. 그 뒤에 쓴 내용은 {directory}에만 있습니다.",
     remedy:
       '애플리케이션이 잃은 내용을 확인한 뒤 "agent annotate pvc {claim} local.kubun.dev/rewinds-" 명령으로 확인 처리하세요.',
   },
   VolumeFailedOver: {
-    what: "장애 조치로 볼륨이 {backupTime} 시점으로 되돌아갔습니다. 그 뒤에 쓴 내용은 {directory}에만 있습니다.",
+    what: "장애 조치로 볼륨이 {backupTime} 시점으로 되돌아갔습니다. 그 뒤에 쓴 내용이 있다면 {directory}에만 있습니다.",
     remedy:
       '애플리케이션이 잃은 내용을 확인한 뒤 "agent annotate pvc {claim} local.kubun.dev/rewinds-" 명령으로 확인 처리하세요.',
+  },
+  IdleVolumeFailedOver: {
+    what: "쓰는 파드가 없는 동안 볼륨이 장애 조치되었습니다. {backupTime} 이후에 쓴 내용이 있다면 {directory}에만 있습니다.",
+    remedy: '"agent annotate pvc {claim} local.kubun.dev/rewinds-" 명령으로 확인 처리하세요.',
   },
   VolumeFilesReplaced: {
     what: "관리자가 볼륨의 파일을 교체했습니다. 파드가 그 전에 쓴 내용은 {directory}에만 있습니다.",

@@ -5,9 +5,10 @@ import {
   formerDirectoriesOf,
   isLocalVolume,
   isLocalVolumeUsed,
-  localVolumeAnnotations,
   localDirectoryOf,
   localVolumeNodeOf,
+  volumeHolderOf,
+  volumeRecordOf,
 } from "#api/index.ts";
 import type { Node, PersistentVolume } from "#api/types/core.v1.ts";
 import { type BackupSource, latestCopyOf } from "#features/backup/api/backup-sources.ts";
@@ -15,6 +16,7 @@ import { isRestoreFinished, latestVolumeCopies, backupTimeOf } from "#features/b
 import type { BackupState } from "#features/backup/problems/index.ts";
 import { backupSourcesOf } from "#features/backup/problems/summary.ts";
 import {
+  replicationFor,
   replicationNameOfVolume,
   type VolumeReplication,
   type VolumeReplicationStatus,
@@ -30,16 +32,20 @@ export interface InspectedVolume {
   readonly directory: string;
   /**
    * - `New`: no pod has mounted the volume yet.
+   * - `Conflict`: another directory has newer files, and the user has to choose.
    * - `Restoring`: its files are missing or unreachable, and a Restore is in progress.
    * - `Missing`: its node is ready but does not have the directory.
    * - `NodeLost`: its node is deleted or not ready.
    */
-  readonly state: "Present" | "New" | "Moving" | "Restoring" | "Missing" | "NodeLost";
+  readonly state: "Present" | "New" | "Moving" | "Conflict" | "Restoring" | "Missing" | "NodeLost";
   /** When the node became unready. Undefined if the Node was deleted. */
   readonly nodeLostAt?: string | undefined;
   /** Time of the newest backup, if any. */
   readonly backupTime: string | undefined;
+  /** With the condition of this volume. */
   readonly replication: VolumeReplication | undefined;
+  /** The first files that cannot be read. */
+  readonly damage: string | undefined;
 }
 
 /** A directory on a node that belongs to no volume, snapshot, move or restore. */
@@ -48,6 +54,8 @@ export interface UnknownDirectory extends LocalDirectory {
   readonly isSetAside?: boolean;
   /** Whether a restore replaced these files while they were unreachable, so that nobody has seen what they add. */
   readonly hasNewerFiles?: boolean;
+  /** Whether these are intact files of a volume whose current ones are damaged or older. */
+  readonly isNeeded?: boolean;
   readonly nodeName: string;
 }
 
@@ -66,7 +74,9 @@ export function volumeOverviewOf(state: VolumeState): VolumeOverview {
   const directories = localVolumeInventories.flatMap(({ metadata, spec }) =>
     spec.directories.map((directory): UnknownDirectory => ({ ...directory, nodeName: metadata.name })),
   );
-  const present = new Set(directories.filter(({ kind }) => kind === "localVolumes").map(directoryIdOf));
+  const present = new Map(
+    directories.filter(({ kind }) => kind === "localVolumes").map((each) => [directoryIdOf(each), each]),
+  );
   const nodesByName = new Map(nodes.map((node) => [node.metadata.name, node]));
   const copies = latestVolumeCopies(state.backups ?? []);
   const restores = (state.restores ?? []).filter((each) => !isRestoreFinished(each));
@@ -81,8 +91,9 @@ export function volumeOverviewOf(state: VolumeState): VolumeOverview {
   const volumes = persistentVolumes.filter(isLocalVolume).map((volume): InspectedVolume => {
     const nodeName = localVolumeNodeOf(volume);
     const directory = localDirectoryOf(volume);
-    const isPresent = present.has(directoryIdOf({ nodeName, name: directory }));
-    const found = stateOf(volume, nodesByName.get(nodeName), isPresent);
+    const listed = present.get(directoryIdOf({ nodeName, name: directory }));
+    const found = stateOf(volume, nodesByName.get(nodeName), listed !== undefined);
+    const replication = replications.get(replicationNameOfVolume(volume));
     const isRestoring = found.state !== "Present" && restoring.has(volume.metadata.name);
     const copy = latestCopyOf(volume, copies);
     return {
@@ -92,7 +103,8 @@ export function volumeOverviewOf(state: VolumeState): VolumeOverview {
       ...found,
       ...(isRestoring && { state: "Restoring" }),
       backupTime: copy && backupTimeOf(copy.backup),
-      replication: replications.get(replicationNameOfVolume(volume)),
+      replication: replication && replicationFor(replication, volume.metadata.name),
+      damage: listed?.damage,
     };
   });
 
@@ -113,6 +125,11 @@ export function volumeOverviewOf(state: VolumeState): VolumeOverview {
   const setAside = new Set(persistentVolumes.flatMap((each) => formerDirectoriesOf(each, "setAside")));
   const newer = new Map(
     persistentVolumes.flatMap((each) => formerDirectoriesOf(each, "newerFiles").map((id) => [id, each] as const)),
+  );
+  const needed = new Set(
+    volumes
+      .filter(({ state: each, damage }) => each === "Conflict" || damage !== undefined)
+      .flatMap(({ volume }) => volumeRecordOf(volume).former.map(({ location }) => location)),
   );
   const formerClaimOf = (directory: UnknownDirectory) => {
     const claim = newer.get(directoryIdOf(directory))?.spec.claimRef;
@@ -141,6 +158,7 @@ export function volumeOverviewOf(state: VolumeState): VolumeOverview {
         ...formerClaimOf(directory),
         isSetAside: isSetAside(directory),
         hasNewerFiles: newer.has(directoryIdOf(directory)),
+        isNeeded: needed.has(directoryIdOf(directory)) && directory.damage === undefined,
       })),
   };
 }
@@ -241,7 +259,8 @@ function stateOf(
   if (ready?.status !== "True") {
     return { state: "NodeLost", nodeLostAt: ready?.lastTransitionTime ?? node?.metadata.creationTimestamp };
   }
-  if (volume.metadata.annotations?.[localVolumeAnnotations.moving] !== undefined) return { state: "Moving" };
+  const holder = volumeHolderOf(volume);
+  if (holder) return { state: holder.kind === "conflict" ? "Conflict" : "Moving" };
   if (isPresent) return { state: "Present" };
   return { state: isLocalVolumeUsed(volume) ? "Missing" : "New" };
 }

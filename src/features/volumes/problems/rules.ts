@@ -24,7 +24,19 @@ import { partialRestoreCommandIn } from "#features/backup/api/index.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
 import { hasStandbyCopy } from "#features/replication/api/volume-replication.ts";
 import type { VolumeFinding } from "./definitions.ts";
-import { directoryIdOf, type InspectedVolume, volumeOverviewOf, type VolumeState } from "./overview.ts";
+import {
+  directoryIdOf,
+  type InspectedVolume,
+  type UnknownDirectory,
+  volumeOverviewOf,
+  type VolumeState,
+} from "./overview.ts";
+
+const rewindCodes = {
+  failover: "VolumeFailedOver",
+  "idle-failover": "IdleVolumeFailedOver",
+  restore: "VolumeRewound",
+} as const;
 
 export function* localVolumeProblems(state: VolumeState, context: RuleContext): Iterable<VolumeFinding> {
   const { volumes, unknown } = volumeOverviewOf(state);
@@ -36,7 +48,11 @@ export function* localVolumeProblems(state: VolumeState, context: RuleContext): 
     const object = claimOf(each);
     const claim = claimArgumentOf(object);
     const common = { object, node, command };
-    if (each.state === "Restoring") {
+    if (each.state === "Conflict") {
+      const { current, former } = volumeRecordOf(volume);
+      const { location: directory = "", dataTime: time = "" } = former.findLast(({ cause }) => cause === "found") ?? {};
+      yield { code: "VolumeConflict", object, command, parameters: { claim, current, directory, time } };
+    } else if (each.state === "Restoring") {
       // Waiting does not help with a damaged backup, and RestoreDataDamaged says what does.
       const isStuck = state.restores?.some(
         ({ spec, status }) =>
@@ -61,10 +77,13 @@ export function* localVolumeProblems(state: VolumeState, context: RuleContext): 
       yield { code: "VolumeMissing", ...common, parameters: { node, claim, directory: each.directory, usedSince } };
     }
   }
+  yield* damagedVolumes(volumes, unknown);
   const downNodes = new Set(state.nodes?.filter((node) => !isNodeReady(node)).map(({ metadata }) => metadata.name));
   for (const directory of unknown.filter(({ isSetAside }) => !isSetAside)) {
     // A node that is down has only its old inventory, and the rewind already says where the files are.
     if (directory.hasNewerFiles && downNodes.has(directory.nodeName)) continue;
+    // The volume's own problem names these files, and nobody should be told to delete them.
+    if (directory.isNeeded) continue;
     const location = directoryIdOf(directory);
     const common = {
       object: { kind: "Node", name: directory.nodeName },
@@ -92,6 +111,30 @@ export function* localVolumeProblems(state: VolumeState, context: RuleContext): 
   }
 }
 
+function* damagedVolumes(
+  volumes: readonly InspectedVolume[],
+  unknown: readonly UnknownDirectory[],
+): Iterable<VolumeFinding> {
+  const intact = new Set(unknown.filter(({ isNeeded }) => isNeeded).map(directoryIdOf));
+  for (const each of volumes.filter(({ volume, state }) => volume.status?.phase === "Bound" && state === "Present")) {
+    const { volume, nodeName: node, replication, backupTime, damage: detail } = each;
+    if (detail === undefined) continue;
+    const object = claimOf(each);
+    const former = volumeRecordOf(volume).former.findLast(({ location }) => intact.has(location));
+    const isFormerNewer = former !== undefined && (former.dataTime ?? "") >= (backupTime ?? "");
+    const restore = `agent volume restore ${claimArgumentOf(object)}`;
+    const command =
+      replication && hasStandbyCopy(replication)
+        ? `${restore} --standby`
+        : isFormerNewer
+          ? `${restore} --directory ${former.location}`
+          : backupTime && restore;
+    yield command
+      ? { code: "VolumeDamagedWithCopy", object, detail, command, parameters: { node, restore: command } }
+      : { code: "VolumeDamaged", object, detail, command: "agent volume list", parameters: { node } };
+  }
+}
+
 /** Reports each rewind until a user acknowledges it. For claims, this needs only what a namespace's users can read. */
 export function* rewindProblems(state: BackupState): Iterable<VolumeFinding> {
   const { persistentVolumeClaims = [], persistentVolumes = [], restores = [] } = state;
@@ -105,7 +148,7 @@ export function* rewindProblems(state: BackupState): Iterable<VolumeFinding> {
     );
     for (const rewind of [...noted, ...unreported]) {
       const { time: since, cause, backupTime, directory } = rewind;
-      const code = !backupTime ? "VolumeFilesReplaced" : cause === "failover" ? "VolumeFailedOver" : "VolumeRewound";
+      const code = !backupTime ? "VolumeFilesReplaced" : rewindCodes[cause];
       const parameters = { claim: claimArgumentOf(object), directory, ...(backupTime && { backupTime }) };
       const detail = unreported.includes(rewind)
         ? "The claim has not accepted the annotation yet. If that lasts, shorten its other annotations, or raise its namespace's share of the store."
@@ -166,6 +209,7 @@ function isUnavailable({ volume, state, nodeLostAt }: InspectedVolume, context: 
   return (
     state === "Missing" ||
     state === "Restoring" ||
+    state === "Conflict" ||
     (state === "NodeLost" && (nodeLostAt === undefined || context.isOverdue(nodeLostAt)))
   );
 }

@@ -7,6 +7,7 @@ export const volumeEnglish = {
     Present: "Present",
     New: "Not used yet",
     Moving: "Moving",
+    Conflict: "Newer files elsewhere",
     Restoring: "Being restored",
     Missing: "Files missing",
     NodeLost: "Node lost",

@@ -9,6 +9,7 @@ export const volumeKorean: typeof volumeEnglish = {
     Present: "정상",
     New: "아직 사용 안 함",
     Moving: "이동 중",
+    Conflict: "더 새로운 파일이 따로 있음",
     Restoring: "복원 중",
     Missing: "파일 없음",
     NodeLost: "노드 없음",

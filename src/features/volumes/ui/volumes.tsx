@@ -42,6 +42,7 @@ const tones: Readonly<Record<VolumeListRow["state"], StatusTone>> = {
   Present: "good",
   New: "idle",
   Moving: "busy",
+  Conflict: "bad",
   Restoring: "busy",
   Missing: "bad",
   NodeLost: "bad",

@@ -33,7 +33,7 @@ export interface LocalVolumeMountsOptions {
   /** The kubelet's state directory. */
   readonly directory: string;
   readonly inventory: Pick<VolumeInventory, "refresh">;
-  readonly pool: Pick<VolumePool, "open">;
+  readonly pool: Pick<VolumePool, "open" | "fit">;
   readonly paths: Pick<VolumePathGuard, "admit">;
   readonly isOffline?: () => boolean;
   readonly labels: VolumeLabels;
@@ -42,7 +42,7 @@ export interface LocalVolumeMountsOptions {
 
 export class LocalVolumeMounts implements VolumePlugin {
   /** Rejects, or waits, to keep a pod from starting on a replicated volume. Set by the extension that replicates it. */
-  admitReplicated: ((volume: PersistentVolume, signal: AbortSignal) => Promise<void>) | undefined;
+  admitReplicated: ((pod: Pod, volume: PersistentVolume, signal: AbortSignal) => Promise<void>) | undefined;
   readonly #options: LocalVolumeMountsOptions;
   readonly #countingTurn = new Semaphore(1);
 
@@ -68,7 +68,7 @@ export class LocalVolumeMounts implements VolumePlugin {
     const path = localPathOf(this.#options.directory, "localVolumes", localDirectoryOf(volume));
     if (isReplicatedDirectory(localDirectoryOf(volume))) {
       await pool.open();
-      await this.admitReplicated?.(volume, signal);
+      await this.admitReplicated?.(pod, volume, signal);
     }
     if (isSuperseded(record, volume.metadata.uid, await labels.read(path)))
       throw new Error(`volume ${name} ${describeHolder({ kind: "conflict" })}`);
@@ -86,6 +86,7 @@ export class LocalVolumeMounts implements VolumePlugin {
         );
       }
       await this.#label(path, pod, volume, sizeBytes);
+      if (isReplicatedDirectory(localDirectoryOf(volume))) await pool.fit();
       void inventory.refresh();
       return state;
     };

@@ -41,7 +41,7 @@ export interface LocalVolumesOptions {
   readonly directory: string;
   readonly inventory: Pick<VolumeInventory, "publish" | "refresh">;
   readonly freezes: PodFreezeTracker;
-  readonly pool: Pick<VolumePool, "open" | "reserve">;
+  readonly pool: Pick<VolumePool, "open" | "fit" | "reserve">;
   readonly space: Pick<VolumeSpace, "admit" | "makeRoom" | "deletedBytesOn">;
   readonly paths: Pick<VolumePathGuard, "admit" | "check" | "accept" | "resolve" | "distrust">;
   /**

@@ -12,7 +12,7 @@ import {
 } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { isPodCompleted, nodeState, podState, type StatusTone } from "#dashboard/model/index.ts";
-import { replicationNameOfVolume } from "#features/replication/api/volume-replication.ts";
+import { replicationFor, replicationNameOfVolume } from "#features/replication/api/volume-replication.ts";
 import type { ApplicationService } from "./applications.ts";
 import { pvcNamesOf, findClaim, hostPathsOf, type ClusterInfrastructure } from "./volumes.ts";
 
@@ -81,7 +81,8 @@ function outcomeFor(
   const names = local.map(({ volume }) => replicationNameOfVolume(volume!));
   if (names.includes(undefined)) return { outcome: "localVolume" };
   if (local.length > 0 && volumeReplications === undefined) return { outcome: "unknown" };
-  const replication = volumeReplications?.find(({ metadata }) => metadata.name === names[0])?.status;
+  const found = volumeReplications?.find(({ metadata }) => metadata.name === names[0]);
+  const replication = found && replicationFor(found, local[0]!.volume!.metadata.name).status;
   if (local.length > 0 && replication?.failover !== "Automatic") return { outcome: "localVolume" };
   const external = claims.filter((each) => !local.includes(each));
   const affinityOf = (_: string, claimName: string) =>

@@ -1,0 +1,237 @@
+/** Replicated volumes on nodes that respond, but whose disks are old, damaged, read-only or too full. */
+import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { volumeRecordOf } from "#api/index.ts";
+import { resources } from "#lab/library/index.ts";
+import { ReplicatedCluster } from "./replicated-cluster.ts";
+import { hugeContent } from "./replication-host.ts";
+
+setDefaultTimeout(120_000);
+
+const merge = { type: "merge" } as const;
+const codesOf = async (world: ReplicatedCluster) =>
+  (await world.problems()).map(({ code, object }) => `${code} ${object?.name}`);
+
+describe("a primary that has gone back in time", () => {
+  /** Leaves the primary down, with a pool that lacks the last minute. */
+  async function rewind(world: ReplicatedCluster): Promise<void> {
+    const { cluster, primary } = world;
+    const putBack = world.savePool(primary);
+    await cluster.clock.advance("1m");
+    cluster.node(primary).kill();
+    await putBack();
+  }
+
+  async function untilConflict(world: ReplicatedCluster) {
+    const record = await world.until(async () => {
+      const { items } = await world.cluster.client.list(resources.persistentVolumes, {});
+      return items.map(volumeRecordOf).find(({ holder }) => holder?.kind === "conflict");
+    });
+    await world.until(() => !world.app("db").running);
+    return record;
+  }
+
+  test.each(["newer", "current"])("starts no pod until the user chooses the %s files", async (choice) => {
+    await using world = await ReplicatedCluster.start(["db"]);
+    const { cluster, primary, standby } = world;
+    await rewind(world);
+    cluster.node(primary).start();
+    const { current, former } = await untilConflict(world);
+    await cluster.clock.advance("3m");
+    expect(world.app("db").starts).toHaveLength(1);
+    const newer = former[0]!.location;
+    expect(await world.problems()).toMatchObject([
+      { code: "VolumeConflict", severity: "critical", remedy: expect.stringContaining(`--directory ${newer}`) },
+    ]);
+
+    await world.choose("db", choice === "newer" ? newer : current);
+    await world.untilProtected("db");
+    const { node, lost } = world.app("db").starts[1]!;
+    expect([node, lost <= 10]).toEqual(choice === "newer" ? [standby, true] : [primary, false]);
+    await cluster.clock.advance("3m");
+    expect(await codesOf(world)).toEqual(choice === "newer" ? [] : [`VolumeHasNewerFiles ${standby}`]);
+    expect(world.app("db").starts).toHaveLength(2);
+  });
+
+  test.each([
+    ["soon", "1m"],
+    ["after it was replaced", "5m"],
+  ] as const)("is stopped when its standby returns %s", async (_, absence) => {
+    await using world = await ReplicatedCluster.start(["db"]);
+    const { cluster, primary, standby } = world;
+    await rewind(world);
+    const { count } = world.app("db");
+    cluster.node(standby).kill();
+    cluster.node(primary).start();
+    await cluster.clock.advance(absence);
+    expect(world.app("db").running).toBeDefined();
+    cluster.node(standby).start();
+
+    const { former } = await untilConflict(world);
+    await world.choose("db", former[0]!.location);
+    await world.until(() => world.app("db").running);
+    expect(count - world.app("db").count).toBeLessThanOrEqual(10);
+    expect(world.app("db").running!.nodeName).toBe(standby);
+  });
+
+  test("is not suspected after reboots, or when a replaced standby returns", async () => {
+    await using world = await ReplicatedCluster.start(["db"]);
+    const { cluster, primary, standby } = world;
+    cluster.node(standby).kill();
+    for (let round = 0; round < 3; round++) {
+      cluster.node(primary).kill();
+      cluster.node(primary).start();
+      await cluster.clock.advance("2m");
+    }
+    expect((await world.statusOf("db"))!.standby).not.toBe(standby);
+    cluster.node(standby).start();
+    await cluster.clock.advance("3m");
+    expect(await codesOf(world)).toEqual([]);
+    expect([...world.disk(standby).files.keys()].filter((path) => path.endsWith("/count"))).toEqual([]);
+    expect(world.app("db").starts.map(({ lost }) => lost)).toEqual([0, 0, 0, 0]);
+  });
+});
+
+describe("a damaged standby copy", () => {
+  async function damage(world: ReplicatedCluster): Promise<void> {
+    const disk = world.disk(world.standby);
+    for (const path of disk.files.keys()) if (path.endsWith("/old")) disk.damageFile(path);
+    await world.run(() => world.kubelets.get(world.standby)!.pool.scrub());
+  }
+
+  test("is sent again", async () => {
+    await using world = await ReplicatedCluster.start(["db"]);
+    await damage(world);
+    await world.cluster.clock.advance("30s");
+    expect(await codesOf(world)).toEqual([]);
+    world.cluster.node(world.primary).kill();
+    await world.until(() => world.app("db").running);
+    expect(world.app("db").running!.readFile("/data/old")).toBe("written once");
+  });
+
+  test("does not take over by itself", async () => {
+    await using world = await ReplicatedCluster.start(["db"]);
+    world.cluster.node(world.primary).kill();
+    await damage(world);
+    await world.cluster.clock.advance("2m");
+    expect(await world.statusOf("db")).toMatchObject({ phase: "Waiting", message: expect.stringContaining("damaged") });
+    expect(world.app("db").starts).toHaveLength(1);
+  });
+
+  test("that has taken over unnoticed is not answered with the advice to delete the intact files", async () => {
+    await using world = await ReplicatedCluster.start(["db"]);
+    const { cluster, primary, standby } = world;
+    const intact = volumeRecordOf(await world.volumeOf("db")).current;
+    cluster.node(primary).kill();
+    const disk = world.disk(standby);
+    for (const path of disk.files.keys()) if (path.endsWith("/old")) disk.damageFile(path);
+    await world.until(() => world.app("db").running);
+    cluster.node(primary).start();
+    await cluster.clock.advance("2m");
+
+    const remedies = (await world.problems()).map(({ remedy }) => remedy).join("\n");
+    expect(remedies).toContain(`agent volume restore db --directory ${intact}`);
+    expect(remedies).not.toContain("agent volume delete");
+  });
+});
+
+describe("a pool that cannot be written", () => {
+  test.each([
+    ["is read-only", { isReadOnly: true }, ["failover"]],
+    ["is full", { roomBytes: 0 }, []],
+  ])("hands its volumes over if it %s, and is no standby", async (_, fault, causes) => {
+    await using world = await ReplicatedCluster.start(["db"]);
+    const { primary, standby } = world;
+    Object.assign(world.disk(primary).pool, fault);
+    await world.until(() => world.app("db").running?.nodeName === standby, 75_000);
+    expect<unknown>((await world.rewindsOf("db")).map(({ cause }) => cause)).toEqual(causes);
+    expect(world.app("db").starts[1]!.lost > 0).toBe(causes.length > 0);
+
+    await world.untilProtected("db");
+    expect((await world.statusOf("db"))!.standby).not.toBe(primary);
+  });
+
+  test("keeps its volumes after a passing fault", async () => {
+    await using world = await ReplicatedCluster.start(["db"]);
+    world.disk(world.primary).pool.roomBytes = 0;
+    await world.cluster.clock.advance("10s");
+    world.disk(world.primary).pool.roomBytes = Infinity;
+    await world.cluster.clock.advance("2m");
+    expect(world.app("db").starts).toHaveLength(1);
+  });
+
+  test("is replaced as a standby within a minute, even if the volume is idle", async () => {
+    await using world = await ReplicatedCluster.start(["db"]);
+    const { client, clock } = world.cluster;
+    const db = { namespace: "default", name: "db" };
+    await world.run(() => client.patch(resources.statefulSets, db, { spec: { replicas: 0 } }, merge));
+    await clock.advance("1m");
+    world.disk(world.standby).pool.isReadOnly = true;
+    await clock.advance("1m");
+    const status = (await world.statusOf("db"))!;
+    expect([status.phase, status.standby === world.standby]).toEqual(["Current", false]);
+  });
+});
+
+describe("one volume's trouble", () => {
+  async function expectOnlyDbFailsOver(world: ReplicatedCluster): Promise<void> {
+    world.cluster.node(world.primary).kill();
+    await world.until(() => world.app("db").running, 20_000);
+    expect(world.app("db").starts[1]!.lost).toBeLessThanOrEqual(11);
+    await world.cluster.clock.advance("1m");
+    expect(world.app("logs").starts).toHaveLength(1);
+  }
+
+  test("with its size is its own", async () => {
+    await using world = await ReplicatedCluster.start(["db", "logs"]);
+    world.app("logs").running!.writeFile("/data/log", hugeContent);
+    await world.cluster.clock.advance("3m");
+    expect(await world.problems()).toMatchObject([
+      { code: "StandbyBehind", object: { name: "logs" }, detail: expect.stringMatching(/logs: .*increase the size/) },
+    ]);
+    await expectOnlyDbFailsOver(world);
+    expect(await codesOf(world)).toContain("VolumeNodeLostWithStandby logs");
+  });
+
+  test("with a slow transfer is its own", async () => {
+    let slow = "";
+    await using world = await ReplicatedCluster.start(["db", "logs"], {
+      transferMs: (directory) => (slow.endsWith(directory) ? 110_000 : 100),
+    });
+    slow = volumeRecordOf(await world.volumeOf("logs")).current;
+    await world.cluster.clock.advance("100s");
+    await expectOnlyDbFailsOver(world);
+  });
+
+  test("with where its pod may run is its own", async () => {
+    await using world = await ReplicatedCluster.start(["db", "logs"]);
+    const { client, clock } = world.cluster;
+    const spec = { template: { spec: { nodeSelector: { "kubernetes.io/hostname": world.primary } } } };
+    await world.run(() =>
+      client.patch(resources.statefulSets, { namespace: "default", name: "logs" }, { spec }, merge),
+    );
+    await clock.advance("3m");
+    world.app("logs").starts.pop();
+    expect(await codesOf(world)).toEqual(["StandbyBehind logs"]);
+    await expectOnlyDbFailsOver(world);
+  });
+});
+
+test("nodes of 6773f193d and later ones replicate to each other", async () => {
+  await using world = await ReplicatedCluster.start(["db", "logs"], { isCurrent: (name) => name.endsWith("2") });
+  await world.cluster.clock.advance("1m");
+  world.cluster.node(world.primary).kill();
+  await world.until(() => world.apps.values().every(({ running }) => running), 20_000);
+  await world.untilProtected("db");
+});
+
+test("a volume that no pod uses fails over without a critical alarm", async () => {
+  await using world = await ReplicatedCluster.start(["db", "spare"]);
+  const { client, clock } = world.cluster;
+  const spare = { namespace: "default", name: "spare" };
+  await world.run(() => client.patch(resources.statefulSets, spare, { spec: { replicas: 0 } }, merge));
+  await clock.advance("1m");
+  world.cluster.node(world.primary).kill();
+  await clock.advance("1m");
+  const problems = (await world.problems()).map(({ severity, object }) => `${severity} ${object?.name}`);
+  expect(problems).toEqual(["critical db", "warning spare"]);
+});
