@@ -20,7 +20,12 @@ import { ingressCertsCommands } from "#features/ingress/cli/index.ts";
 import { localCommands } from "#features/local/cli/index.ts";
 import { registryImageCommands } from "#features/registry/cli/index.ts";
 import { rotationCommands } from "#features/rotation/cli/index.ts";
-import { volumeListCommands, volumeRecoveryCommands, volumeTransferCommands } from "#features/volumes/cli/index.ts";
+import {
+  undeleteCommands,
+  volumeListCommands,
+  volumeRecoveryCommands,
+  volumeTransferCommands,
+} from "#features/volumes/cli/index.ts";
 import { loadControlPlane, loadProblemCatalog, loadSimulation, nodeComposition } from "./composition.ts";
 
 /** Loads the commands that the command line `words` needs, or all commands if it is absent. */
@@ -114,6 +119,7 @@ const objectCommands: readonly CommandEntry[] = [
   { name: "expose", load: async () => (await import("#cli/commands/objects/expose.ts")).exposeCommand },
   { name: "describe", load: async () => (await import("#cli/commands/objects/describe.ts")).describeCommand },
   { name: "delete", load: async () => (await import("#cli/commands/objects/delete.ts")).deleteCommand },
+  ...undeleteCommands,
   { name: "scale", load: async () => (await import("#cli/commands/objects/scale.ts")).scaleCommand },
   { name: "autoscale", load: async () => (await import("#cli/commands/objects/autoscale.ts")).autoscaleCommand },
   { name: "rollout", load: async () => (await import("#cli/commands/objects/rollout/index.ts")).rolloutCommand },

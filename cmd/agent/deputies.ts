@@ -234,6 +234,15 @@ const controllers: readonly Deputy[] = [
     controllers: ["customresourcedefinition-controller", "generic-garbage-collector", "namespace-controller"],
   },
   {
+    trigger: "A user deletes a claim or a namespace, or a node reports a directory as deleted.",
+    action: "Keeps its files, objects and images, and erases them when they expire.",
+    check:
+      "The records are cluster-scoped, no built-in role may read them, and their number and size are limited. Saved " +
+      "objects are sealed with a key in the record. A node's mark erases only that node's directories, and never a " +
+      "volume's. `agent undelete` acts as its user.",
+    controllers: ["deleted-claim-controller", "deleted-namespace-controller"],
+  },
+  {
     trigger: "A node changes its Node, Lease or ResourceSlices, or stops reporting.",
     action: "Taints the node, deletes its pods, removes its record, or promotes it to a server.",
     check: "NodeRestriction limits a node to its own objects. A promotion requires a server join token.",

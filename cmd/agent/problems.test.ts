@@ -459,6 +459,15 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
       },
     ],
   }),
+  DeletedFilesNotErased: disks([], {
+    deletedClaims: [
+      {
+        metadata: { name: "1f0c", deletionTimestamp: "2000-01-01T00:00:00Z" },
+        spec: { claim: meta("db"), directories: ["n1/pvc-1"] },
+        status: { error: "read-only file system" },
+      },
+    ],
+  }),
   SnapshotUnknown: disks([{ kind: "localSnapshots", name: "snapshot-0" }]),
   VolumeMoveFailed: disks([], { volumeMoves: [volumeMove("Failed")] }),
   PodsNotCreated: { statefulSets: [meta("db")], events: [event("db", "FailedCreate")] },

@@ -71,7 +71,11 @@ export const tierRules: readonly Row[] = [
   ["test/e2e/join", "e2e", "binary", "etcdctl"],
   ["test/upgrade/interruptions", "e2e", "binary"],
   ["test/e2e/replica-replacement", "e2e", "binary"],
-  ["test/e2e/{upgrade-one-node,leave,nodes,workload,compose,ingress,pods,crash,reset,snapshot}", "e2e", "binary"],
+  [
+    "test/e2e/{upgrade-one-node,leave,nodes,workload,compose,ingress,pods,crash,reset,snapshot,undelete}",
+    "e2e",
+    "binary",
+  ],
   ["test/attack/agent/wrong-clock", "full", "binary", "faketime"],
   ["test/attack/agent/careless-administrator", "full", "binary"],
   ["test/attack/agent/*", "e2e", "binary"],

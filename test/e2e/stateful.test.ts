@@ -70,7 +70,7 @@ describe.skipIf(cannotRun(skipReason))("workloads other than Deployments", () =>
   /** Each volume has a label in a dotfile next to it. */
   const volumes = () => entries().filter((path) => !basename(path).startsWith("."));
 
-  test("pods of a StatefulSet keep their data, and deleted PVCs leave no files", async () => {
+  test("pods of a StatefulSet keep their data, and erased PVCs leave no files", async () => {
     await cluster.must(["apply", "-f", "-"], { stdin: database });
     await cluster.must(["rollout", "status", "sts/db", "--timeout=60s"]);
     const starts = () => volumes().map((path) => readFileSync(join(path, "starts"), "utf8"));
@@ -82,8 +82,10 @@ describe.skipIf(cannotRun(skipReason))("workloads other than Deployments", () =>
     await cluster.must(["delete", "sts/db"]);
     expect(volumes()).toHaveLength(2);
     await cluster.must(["delete", "pvc", "--all"]);
-    await eventually("the folders are gone", async () => entries().length === 0);
     await eventually("the volumes are gone", async () => (await cluster.must(["get", "pv", "-o", "name"])) === "");
+    expect(volumes()).toHaveLength(2);
+    for (const name of ["data-db-0", "data-db-1"]) await cluster.cli(["erase", "pvc", name, "--yes"]);
+    expect(entries()).toEqual([]);
   });
 
   test("a DaemonSet also runs on a cordoned node", async () => {

@@ -13,6 +13,7 @@ import { TimelineRecorder } from "#features/monitoring/controllers/timeline/reco
 import { attackerNamespace as team, startAttackedServer, victimNamespace } from "../attack/api-server.ts";
 import { eventually } from "../support/eventually.ts";
 import { mergePatch } from "./apiserver/fixtures.ts";
+import { establishCrd } from "./apiserver/establish.ts";
 import { admin } from "./apiserver/harness.ts";
 
 const pods = `/api/v1/namespaces/${team}/pods`;
@@ -34,6 +35,7 @@ async function setUp() {
     const store = createTimelineStore(api.storage, { key, modRevision: revision });
     return TimelineRecorder.start({ world, client, catalog, scanner: { scan }, nodeName: "n1", store });
   };
+  await establishCrd(api, "deletedclaims.kubun.dev");
   let recorder = await elect();
   const send = async (method: string, path: string, body?: object) => {
     const { code, text } = await api.call(method, path, body, method === "PATCH" ? mergePatch : {});
@@ -98,6 +100,38 @@ test("incidents between two scans are recorded once, and an unchanged cluster ca
   const written = await stored();
   await read();
   expect(await stored()).toEqual(written);
+});
+
+test("the erasure of a deleted claim's files is recorded with its reason", async () => {
+  await using cluster = await setUp();
+  const { send, shows, read, advance } = cluster;
+  const records = "/apis/kubun.dev/v1alpha1/deletedclaims";
+  const expirationTime = formatTime(Date.now() + 3_600_000);
+  for (const name of ["freed", "erased", "expired", "undeleted"]) {
+    const spec = {
+      claim: { metadata: { namespace: team, name } },
+      volume: {},
+      directories: [`n1/pvc-${name}`],
+      expirationTime,
+    };
+    await send("POST", records, { metadata: { name }, spec });
+  }
+  for (const name of ["invented", "freed"]) {
+    const event = {
+      involvedObject: { kind: "Node", name: "n1" },
+      reason: "DeletedFilesFreed",
+      message: `Freed pvc-${name}.`,
+    };
+    await send("POST", "/api/v1/namespaces/default/events", { metadata: { name }, ...event });
+  }
+  await shows(`${team}/freed were erased early, because the node needed the room`);
+  await send("PATCH", `${records}/undeleted`, { spec: { directories: [] } });
+  for (const name of ["undeleted", "erased"]) await send("DELETE", `${records}/${name}`);
+  await shows(`${team}/erased were erased on request`);
+  advance(2 * 3_600_000);
+  await send("DELETE", `${records}/expired`);
+  await shows(`${team}/expired were erased because they had expired`);
+  expect((await read()).entries.filter(({ type }) => type === "erasure")).toHaveLength(3);
 });
 
 test("a rewind is recorded even if it is acknowledged before the next scan", async () => {

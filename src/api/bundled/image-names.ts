@@ -13,6 +13,19 @@ export const namespaceImagePrefix = (namespace: string): string => `kubun.local/
 export const imageNamespaceOf = (reference: string): string | undefined =>
   /^kubun\.local\/(?:unclaimed\/kubun-local\/)?ns\/([^/]+)\//.exec(reference)?.[1];
 
+/** No namespace can have such a name, so no pod can run these images, and no tenant can read them. */
+const keptOwnerPrefix = "deleted.";
+
+/** Returns the name under which a DeletedNamespace keeps one of the namespace's own images. */
+export const keptImageNameOf = (reference: string, keeper: string): string =>
+  reference.replace(/^kubun\.local\/ns\/[^/]+\//, namespaceImagePrefix(keptOwnerPrefix + keeper));
+
+/** Returns the name of the DeletedNamespace that keeps an image, if any. */
+export function imageKeeperOf(reference: string): string | undefined {
+  const owner = imageNamespaceOf(reference);
+  return owner?.startsWith(keptOwnerPrefix) ? owner.slice(keptOwnerPrefix.length) : undefined;
+}
+
 /** `docker.io/library/web:1` → `web:1`, and `Host:5000/web:1` → `host-5000/web:1`. The result can follow a prefix. */
 export const imagePathOf = (reference: string): string =>
   reference.replace(/^docker\.io\/(library\/)?/, "").replace(/^[^/]*(?=\/)/, (host) =>

@@ -2,6 +2,8 @@ import type { Manifest } from "#api/meta/object.ts";
 import type { CustomResourceDefinition } from "../types/apiextensions.v1.ts";
 import { addressPoolDefinition } from "./address-pool.ts";
 import { clusterImageDefinition } from "./cluster-image.ts";
+import { deletedClaimDefinition } from "./deleted-claim.ts";
+import { deletedNamespaceDefinition } from "./deleted-namespace.ts";
 import { dnsConfigDefinition } from "./dns-config.ts";
 import { localVolumeInventoryDefinition } from "./local-volume-inventory.ts";
 import { serviceTrafficDefinition } from "./service-traffic.ts";
@@ -30,6 +32,20 @@ export {
   workerImagePrefix,
 } from "./cluster-image.ts";
 export {
+  type DeletedClaim,
+  deletedClaims,
+  type DeletedClaimStatus,
+  eraseFilesFinalizer,
+  erasureCauseOf,
+} from "./deleted-claim.ts";
+export {
+  type DeletedNamespace,
+  deletedNamespaces,
+  type DeletedNamespaceStatus,
+  savedObjectsSecretType,
+} from "./deleted-namespace.ts";
+export * from "./deletion-retention.ts";
+export {
   checkDnsConfig,
   type ClusterDns,
   type DNSConfig,
@@ -43,6 +59,7 @@ export {
   localVolumeInventories,
   type LocalVolumeInventory,
 } from "./local-volume-inventory.ts";
+export * from "./saved-claim.ts";
 export * from "./service-traffic.ts";
 export {
   isVolumeMoveFinished,
@@ -55,6 +72,8 @@ export {
 export const bundledCrds: readonly Manifest<CustomResourceDefinition>[] = [
   addressPoolDefinition,
   clusterImageDefinition,
+  deletedClaimDefinition,
+  deletedNamespaceDefinition,
   dnsConfigDefinition,
   localVolumeInventoryDefinition,
   serviceTrafficDefinition,

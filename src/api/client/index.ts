@@ -38,6 +38,7 @@ export {
 } from "./kubeconfig.ts";
 export { compareResourceVersions, createWriteTracker, type WriteTracker } from "./informer/write-tracker.ts";
 export { apiVersionOf, resourceReferences } from "./resources.ts";
+export { restorableResourcesOf } from "./restorable.ts";
 export { createWatchDecoder, type WatchDecoder } from "./watch-stream.ts";
 export {
   createWorkQueue,

@@ -2,7 +2,10 @@
 import { releaseOfLabel, retainedImagesAnnotation } from "#api/application/index.ts";
 import {
   type ClusterImage,
+  deletedNamespaces,
+  imageKeeperOf,
   imageNamespaceOf,
+  isReason,
   isDigestReference,
   type KubeObject,
   type LoadedImage,
@@ -11,6 +14,7 @@ import {
   pinnedDigestOf,
   withoutTaggedDigests,
 } from "#api/index.ts";
+import { listIfServed } from "./if-found.ts";
 import type { Client, ResourceReference } from "./types.ts";
 import { resourceReferences } from "./resources.ts";
 
@@ -64,8 +68,19 @@ export async function readImagesInUse(client: Client, namespace?: string): Promi
       continueToken = page.metadata.continue;
     } while (continueToken);
   }
+  if (namespace !== undefined) return used;
+  // A namespace's objects are saved before they are deleted, so this order misses no image.
+  for (const { spec, status } of await listDeletedNamespaces(client))
+    for (const image of status?.images ?? []) used.getOrInsert(image, `the deleted namespace ${spec.namespace}`);
   return used;
 }
+
+/** A role that was written for pruning images may not include this kind. */
+const listDeletedNamespaces = (client: Client) =>
+  listIfServed(client, deletedNamespaces).catch((error: unknown) => {
+    if (isReason(error, "Forbidden")) return [];
+    throw error;
+  });
 
 /** Returns the digest entries that neither a tag among `images` nor a reference in `used` keeps. */
 export function findDanglingImages<T extends Manifest<ClusterImage>>(
@@ -77,6 +92,7 @@ export function findDanglingImages<T extends Manifest<ClusterImage>>(
   return withoutTaggedDigests(images).filter(
     ({ spec }) =>
       isDigestReference(spec.reference) &&
+      imageKeeperOf(spec.reference) === undefined &&
       ![pinnedDigestOf(spec), spec.digest].some((digest) => keys.has(keyOf(spec.reference, digest))),
   );
 }

@@ -1,5 +1,11 @@
 /** The objects that problems are derived from, and the API paths that clients read them from. */
-import type { ClusterImage, LocalVolumeInventory, VolumeMove, VolumeSnapshotContent } from "../bundled/index.ts";
+import type {
+  ClusterImage,
+  DeletedClaim,
+  LocalVolumeInventory,
+  VolumeMove,
+  VolumeSnapshotContent,
+} from "../bundled/index.ts";
 import type {
   MutatingWebhookConfiguration,
   ValidatingWebhookConfiguration,
@@ -44,6 +50,7 @@ export interface CoreClusterState {
   readonly persistentVolumes?: readonly PersistentVolume[];
   readonly storageClasses?: readonly { readonly metadata: ObjectMeta }[];
   readonly localVolumeInventories?: readonly LocalVolumeInventory[];
+  readonly deletedClaims?: readonly DeletedClaim[];
   readonly volumeMoves?: readonly VolumeMove[];
   readonly volumeSnapshotContents?: readonly VolumeSnapshotContent[];
   readonly namespaces?: readonly Namespace[];
@@ -157,6 +164,7 @@ export const coreProblemSources: Readonly<Record<keyof CoreClusterState, Problem
   persistentVolumes: problemListSource("/api/v1/persistentvolumes"),
   storageClasses: problemListSource("/apis/storage.k8s.io/v1/storageclasses"),
   localVolumeInventories: problemListSource("/apis/kubun.dev/v1alpha1/localvolumeinventories"),
+  deletedClaims: problemListSource("/apis/kubun.dev/v1alpha1/deletedclaims"),
   volumeMoves: problemListSource("/apis/kubun.dev/v1alpha1/volumemoves"),
   volumeSnapshotContents: problemListSource("/apis/snapshot.storage.k8s.io/v1/volumesnapshotcontents"),
   namespaces: problemListSource("/api/v1/namespaces"),

@@ -11,6 +11,7 @@ import { defineHostFunction } from "../components/on-host.ts";
 import type { LocalApiServer } from "../server/api/api-server.ts";
 import { systemAdminUser } from "../server/api/identities.ts";
 import type { HostExtensions } from "../server/composition.ts";
+import { storeBytesMax } from "../server/store/store.ts";
 
 interface HostContext extends ComponentEnvironment {
   readonly extensions: HostExtensions;
@@ -33,6 +34,7 @@ export const controllerHostOptions = defineHostFunction(
       rootCa: pki.ca.trusted + pki.kubeletCa.trusted,
       tokenKeyId: fingerprintOf(pki.tokenKeys[0]!),
       certificateSigner: certificateSigner(pki, context.users, cidrsOf(config.serviceCidr)),
+      storeBytesMax: storeBytesMax(config),
       chooseNodeForVolumes: async (move) => planVolumeMove(move, await snapshot()),
       ...extensions.controllerOptions(apiServer.clientFor({ user: systemAdminUser, userAgent: "agent", leaderKey })),
     };

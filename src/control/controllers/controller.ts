@@ -174,6 +174,8 @@ export interface ControllerOptions {
   readonly liveNodes?: LiveNodes;
   /** If unset, pod eviction is based only on missed heartbeats. */
   readonly probeNodes?: ProbeNodes;
+  /** The quota of the store. The objects of deleted namespaces take a share of it. */
+  readonly storeBytesMax?: number;
   /** Number of terminated pods to keep before deleting the oldest. Upstream's default is 12500; 0 keeps all. */
   readonly terminatedPodThreshold?: number;
   /** How long a pod may be bound to a nonexistent node before the pod is deleted. */

@@ -12,6 +12,7 @@ import {
   clusterImageNameOf,
   clusterImages,
   digestReferenceOf,
+  imageKeeperOf,
   imageNamespaceOf,
   imageRepositoryOf,
   isDigestReference,
@@ -553,13 +554,25 @@ export class ClusterImages {
       world.log.warn("renamed the copy of a loaded image that the cluster no longer knows", { reference, name });
     };
     const id = imageNamespaceOf(reference) && images.tags().get(reference)?.id;
-    void this.#names
-      .run(reference, work)
+    const heirs = id && !this.has(reference) ? this.#heirsOf(reference, id) : [];
+    const handOver = heirs.map((name) => this.#names.run(name, () => this.#copyIfMissing(name)));
+    const run = () => this.#names.run(reference, work);
+    void (heirs.length === 0 ? run() : Promise.all(handOver).then(run))
       .then(() => (id ? this.#dropUnusedBlobs(id) : undefined))
       .catch((error: unknown) => {
         world.log.warn("failed to update an image, will retry when a pod needs it", { reference, error });
       })
       .then(() => this.#replicator?.check());
+  }
+
+  /** Deleting or undeleting a namespace renames its images. The new names must hold the files before the old ones go. */
+  #heirsOf(reference: string, id: string): readonly string[] {
+    const isKept = (name: string) => imageKeeperOf(name) !== undefined;
+    return this.#ownEntries().flatMap(({ spec }) =>
+      spec.id === id && imageNamespaceOf(spec.reference) && isKept(spec.reference) !== isKept(reference)
+        ? spec.reference
+        : [],
+    );
   }
 
   /** The node that loaded an image keeps a tag whose ClusterImage was deleted, but only until the image is collected. */

@@ -221,6 +221,25 @@ const data: readonly Scenario[] = [
     result: { claim: "adopted" },
   },
   {
+    line: "undelete pvc mistake",
+    prepare: run("volume import mistake data --size 1Gi", "delete pvc mistake"),
+    observe: names("pvc"),
+    plan: /brings back the claim mistake/,
+    result: { claim: "mistake" },
+  },
+  {
+    line: "erase pvc mistake",
+    asks: true,
+    async prepare(fixture) {
+      await fixture.must("delete pvc mistake");
+      const marked = field("deletedclaims", ".items[*].status.marked[*]");
+      await eventually("the directory is marked", async () => (await marked(fixture)).includes("pvc-"));
+    },
+    observe: volumes,
+    plan: /permanently/,
+    result: { directories: [anyText] },
+  },
+  {
     line: "backup schedule --suspend --keep-last 1",
     prepare: run(`backup schedule --suspend --to ${repository}`),
     observe: field("backupschedule/default", ".spec"),

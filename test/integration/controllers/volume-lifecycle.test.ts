@@ -434,6 +434,8 @@ describe("a local volume", () => {
     );
   const held = { finalizers: [reclaimFinalizer] };
   const removal = "DELETE nodes/m1/proxy/localVolumes/v";
+  const unused = { metadata: { annotations: undefined } };
+  const handOver = "POST deletedclaims";
   const patch = "PATCH persistentvolumes/v";
 
   function start() {
@@ -448,8 +450,9 @@ describe("a local volume", () => {
   }
 
   test.each<[string, string, FixtureOverrides, string[], boolean]>([
-    ["Delete", "Released", { metadata: held }, [removal, "DELETE persistentvolumes/v"], true],
-    ["Delete", "Released", { metadata: { ...held, ...terminating } }, [removal, patch], false],
+    ["Delete", "Released", { metadata: held }, [handOver, "DELETE persistentvolumes/v"], true],
+    ["Delete", "Released", { metadata: { ...held, ...terminating } }, [handOver, patch], false],
+    ["Delete", "Released", unused, [removal, "DELETE persistentvolumes/v"], false],
     ["Delete", "Released", { spec: thirdPartyCsiSource }, [], false],
     ["Delete", "Bound", { metadata: { annotations: undefined } }, [patch], true],
     ["Delete", "Bound", { metadata: terminating }, [], false],
@@ -470,6 +473,13 @@ describe("a local volume", () => {
     },
   );
 
+  test("remains while it is being moved, because its directory may be incomplete", async () => {
+    await add("v", "Delete", "Released", { metadata: { annotations: { "local.kubun.dev/active-move": "move" } } });
+    const { controller } = start();
+    await expect(controller.reconcile("v")).rejects.toThrow("being moved");
+    expect(controller.writes).toEqual([]);
+  });
+
   test("is deleted only after its copy is complete", async () => {
     await add("v", "Delete", "Released");
     await add("copy", "Delete", "Bound", { metadata: { ...held, ...copying("localVolumes/v") } });
@@ -480,7 +490,7 @@ describe("a local volume", () => {
     expect(await controller.reconcile("copy")).toEqual({ requeueAfterMs: 0 });
     kubelet.status = 200;
     expect(await controller.reconcile("copy")).toBeUndefined();
-    expect(await controller.settle()).toContain(removal);
+    expect(await controller.settle()).toContain(handOver);
   });
 
   test("is populated from a snapshot on its node, which does not block a volume of the same name", async () => {
@@ -488,13 +498,13 @@ describe("a local volume", () => {
     await add("copy", "Delete", "Bound", { metadata: copying("localSnapshots/v") });
     const { controller, kubelet } = start();
     await controller.reconcile("v");
-    expect(controller.writes).toContain(removal);
+    expect(controller.writes).toContain(handOver);
     await controller.reconcile("copy");
     expect(kubelet.query).toBe("?kind=localSnapshots&handle=v&sizeBytes=1024&used=true");
   });
 
   test("remains if its files cannot be deleted, but can no longer be cloned", async () => {
-    await add("v", "Delete", "Released");
+    await add("v", "Delete", "Released", unused);
     const { controller, kubelet } = start();
     kubelet.status = 500;
     await expect(controller.reconcile("v")).rejects.toThrow("500");

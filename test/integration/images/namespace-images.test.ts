@@ -8,9 +8,10 @@ import {
   listLoadedImages,
   resourceReferences,
 } from "#api/client/index.ts";
-import { clusterImages } from "#api/index.ts";
+import { clusterImageNameOf, clusterImages, keptImageNameOf } from "#api/index.ts";
 import { concatBytes } from "#lib/base/index.ts";
 import { imageCommands, upsertClusterImage } from "#node/images/index.ts";
+import { ImageReplicator } from "#node/images/replicator.ts";
 import { namespaceRefusalOf } from "#node/kubelet/containers/images.ts";
 import { namespacedMeta } from "#test/support/live-objects.ts";
 import { until } from "../../support/eventually.ts";
@@ -93,6 +94,37 @@ describe.skipIf(cannotRun(noRoot))("namespace images", () => {
     await deleteNamespaceImage(clientOf("red"), unused!);
     await until(() => cluster.nodes.values().every((each) => each.textOf(id) === undefined));
     expect(others).toEqual([]);
+  });
+
+  test("an image keeps its files while a deleted namespace has it under another name", async () => {
+    const { reference } = await push("red", "undone", "printf undone");
+    const { administrator } = cluster;
+    async function rename(nameOf: (reference: string) => string): Promise<void> {
+      const entries = (await administrator.list(clusterImages)).items.filter(({ spec }) =>
+        spec.reference.includes("undone"),
+      );
+      // The replicators would copy to the new names by themselves, if they were fast enough.
+      using _stalled = spyOn(ImageReplicator.prototype, "check").mockReturnValue();
+      for (const { metadata, spec } of entries) {
+        const name = clusterImageNameOf(nameOf(spec.reference), spec.architecture);
+        const renamed = { ...spec, reference: nameOf(spec.reference) };
+        await administrator.create(clusterImages, {
+          metadata: { name, annotations: metadata.annotations },
+          spec: renamed,
+        });
+      }
+      for (const { metadata } of entries) await administrator.delete(clusterImages, metadata);
+      await until(() =>
+        cluster.nodes.values().every(({ images }) => entries.every(({ spec }) => !images.tags().has(spec.reference))),
+      );
+    }
+
+    await rename((each) => keptImageNameOf(each, "1f0c"));
+    const listed = await listLoadedImages(clientOf("red"), "red");
+    expect(listed.filter(({ spec }) => spec.reference.includes("undone"))).toEqual([]);
+    await rename((each) => each.replace("deleted.1f0c", "red"));
+    await node("w1").shared.pull(reference, {});
+    expect(node("w1").textOf(reference)).toBe("undone");
   });
 
   test("a backup restores an untagged image under its index digest, also into another namespace", async () => {

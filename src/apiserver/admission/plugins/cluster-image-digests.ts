@@ -9,6 +9,7 @@ import {
   clusterImages,
   type Draft,
   forbidden,
+  imageKeeperOf,
   imageNamespaceOf,
   pushedIndexesAnnotation,
 } from "#api/index.ts";
@@ -28,7 +29,7 @@ export const clusterImageDigests = (context: PluginContext): AdmissionPlugin => 
     // Unchanged digests were verified when they were written, and other users may edit the remaining fields.
     if (old !== undefined && claimsOf(old as Draft<ClusterImage>) === claimsOf(image)) return;
     const { reference, digest, pushedDigest = digest } = image.spec;
-    const owner = imageNamespaceOf(reference);
+    const owner = imageKeeperOf(reference) === undefined ? imageNamespaceOf(reference) : undefined;
     const namespace = owner === undefined ? undefined : await context.namespace(owner);
     if (owner !== undefined && (!namespace || namespace.metadata.deletionTimestamp))
       throw forbidden(resource, name, `the namespace ${owner} does not exist or is being deleted; create it first`);

@@ -1,5 +1,5 @@
 /** `agent delete`: deletes objects, prints them as kubectl does, and waits until they are gone. */
-import { isReason } from "#api/index.ts";
+import { isReason, type KubeObject } from "#api/index.ts";
 import { parseDuration } from "../../arguments/duration.ts";
 import { manifestFlags } from "../../arguments/manifests.ts";
 import { selectObjects, type SelectedObject, pluralObjectName, singularObjectName } from "../../arguments/targets.ts";
@@ -12,6 +12,7 @@ import { dryRunNote } from "../../output/format.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
 import { printWarning, withProgress } from "../../terminal/progress.ts";
+import { describeUndo } from "./undo-hint.ts";
 
 const syntax = defineCommand("delete [resource...]", "delete objects, and wait until they are gone")
   .with(manifestFlags)
@@ -36,7 +37,12 @@ const syntax = defineCommand("delete [resource...]", "delete objects, and wait u
   .kubectlConnected()
   .examples("agent delete pod web-1", "agent delete -f examples/web.yaml", "agent delete pods -l app=web --now");
 
-type Options = Partial<OptionsOf<typeof syntax, "selector" | "fieldSelector" | "all" | "allNamespaces" | "recursive">>;
+type Options = Partial<
+  OptionsOf<typeof syntax, "selector" | "fieldSelector" | "all" | "allNamespaces" | "recursive">
+> & {
+  /** Receives each response, which is the object or a Status. */
+  readonly onDeleted?: (answer: KubeObject) => void;
+};
 
 export const deleteCommand = syntax.runs("destructive", async (io, words, options) => {
   const session = await openSession(io, options);
@@ -56,7 +62,10 @@ export const deleteCommand = syntax.runs("destructive", async (io, words, option
     printWarning(io, "deleting cluster-scoped resources, not scoped to the provided namespace");
 
   if (chosen.length === 0 && errors.length === 0) io.out("No resources found\n");
-  await deleteObjects(io, session, chosen, options).catch((error: unknown) => errors.push(error));
+  const deleted: KubeObject[] = [];
+  const onDeleted = (answer: KubeObject) => deleted.push(answer);
+  await deleteObjects(io, session, chosen, { ...options, onDeleted }).catch((error: unknown) => errors.push(error));
+  if ((options.dryRun ?? "none") === "none") io.error(await describeUndo(session.client, deleted, io.clock.now()));
   throwIfAnyErrors(errors);
 });
 
@@ -119,7 +128,8 @@ async function deleteOne(
     propagationPolicy: propagation[options.cascade ?? "background"],
     dryRun: options.dryRun === "server",
     ...(graceSeconds === undefined ? {} : { gracePeriodSeconds: graceSeconds }),
-  })) as { readonly metadata?: { readonly uid?: string }; readonly details?: { readonly uid?: string } };
+  })) as KubeObject & { readonly details?: { readonly uid?: string } };
+  options.onDeleted?.(answer);
   return answer.metadata?.uid ?? answer.details?.uid ?? "";
 }
 

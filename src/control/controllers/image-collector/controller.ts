@@ -10,7 +10,15 @@ import {
   readImagesInUse,
   resourceReferences,
 } from "#api/client/index.ts";
-import { type ClusterImage, clusterImageNameOf, clusterImages, digestReferenceOf, isReason } from "#api/index.ts";
+import {
+  type ClusterImage,
+  clusterImageNameOf,
+  clusterImages,
+  deletedNamespaces,
+  digestReferenceOf,
+  imageKeeperOf,
+  isReason,
+} from "#api/index.ts";
 import { repeat } from "#lib/base/index.ts";
 import type { ControllerDescriptor } from "../controller.ts";
 import { ignoreConflictOrNotFound } from "../shared/writes.ts";
@@ -23,6 +31,7 @@ export const imageCollector: ControllerDescriptor = {
   concurrency: 1,
   permissions: [
     { apiGroups: [clusterImages.group], resources: [clusterImages.plural], verbs: ["create", "delete", "list"] },
+    { apiGroups: [deletedNamespaces.group], resources: [deletedNamespaces.plural], verbs: ["list"] },
     ...Array.from(
       Map.groupBy([resourceReferences.configMaps, ...imageConsumers()], ({ group }) => group),
       ([group, kinds]) => ({ apiGroups: [group], resources: kinds.map(({ plural }) => plural), verbs: ["list"] }),
@@ -39,7 +48,10 @@ export const imageCollector: ControllerDescriptor = {
       async reconcile() {
         const images = await listIfServed(client, clusterImages);
         const hasUntagged = findDanglingImages(images, []).length > 0;
-        const dangling = hasUntagged ? findDanglingImages(images, (await readImagesInUse(client)).keys()) : [];
+        const dangling = [
+          ...(hasUntagged ? findDanglingImages(images, (await readImagesInUse(client)).keys()) : []),
+          ...(await findAbandonedImages(client, images)),
+        ];
         const nowMs = world.clock.monotonicMs();
         const versions = dangling.map(({ metadata }) => metadata.resourceVersion!);
         danglingSinceMs = new Map(versions.map((each) => [each, danglingSinceMs.get(each) ?? nowMs]));
@@ -58,13 +70,21 @@ export const imageCollector: ControllerDescriptor = {
   },
 };
 
+/** The images of a DeletedNamespace go with it, unless the restore of a backup has created them without their owner. */
+async function findAbandonedImages(client: Client, images: readonly ClusterImage[]): Promise<readonly ClusterImage[]> {
+  const kept = images.filter(({ spec }) => imageKeeperOf(spec.reference));
+  const keepers = kept.length > 0 ? await listIfServed(client, deletedNamespaces) : [];
+  return kept.filter(({ spec }) => !keepers.some(({ metadata }) => metadata.name === imageKeeperOf(spec.reference)));
+}
+
 /** Completes loads that were interrupted between their two writes. */
 async function createDigestEntries(client: Client, images: readonly ClusterImage[]): Promise<void> {
   const names = new Set(images.map(({ metadata }) => metadata.name));
   for (const { metadata, spec } of images) {
     const reference = digestReferenceOf(spec);
     const name = clusterImageNameOf(reference, spec.architecture);
-    if (names.has(name) || reference === spec.reference || metadata.deletionTimestamp) continue;
+    if (names.has(name) || reference === spec.reference || metadata.deletionTimestamp || imageKeeperOf(reference))
+      continue;
     await client
       .create(clusterImages, { metadata: { name, annotations: metadata.annotations }, spec: { ...spec, reference } })
       .catch((error: unknown) => {

@@ -1,10 +1,15 @@
 /**
  * Provisions PersistentVolumes on node disks for PVCs whose class uses this provisioner. An empty volume is placed on
  * the node of the first pod that uses the PVC. A volume copied from a snapshot or another PVC is placed on the same
- * node as its source. The PersistentVolume is created before its directory and deleted after its directory, so no
- * directory is ever leaked.
+ * node as its source. The PersistentVolume is created before its directory, and deleted only once the directory is
+ * gone or a DeletedClaim lists it, so no directory is ever leaked.
  */
 import {
+  deletedClaims,
+  deletionRetentionMsOf,
+  localVolumeInventories,
+  retentionNamespace,
+  volumeHolderOf,
   isLocalVolume,
   localVolumeNodeOf,
   localVolumeDriver,
@@ -32,6 +37,7 @@ import {
   locationOfVolume,
   removeVolumeFromNode,
 } from "./node-disks.ts";
+import { newDeletedClaim } from "./retention-plan.ts";
 import { findVolumeDataSource } from "./sources.ts";
 
 const {
@@ -58,6 +64,7 @@ export const localVolumeProvisioner = defineController({
     { apiGroups: [""], resources: ["persistentvolumes"], verbs: ["create", "delete", "get", "patch"] },
     { apiGroups: [""], resources: ["persistentvolumeclaims"], verbs: ["get", "patch"] },
     { apiGroups: [snapshotGroup], resources: ["volumesnapshots", "volumesnapshotcontents"], verbs: ["get"] },
+    { apiGroups: ["kubun.dev"], resources: ["deletedclaims"], verbs: ["create"] },
     ...localVolumePermissions,
     eventPermission,
   ],
@@ -106,7 +113,7 @@ export const localVolumeProvisioner = defineController({
   },
 });
 
-/** Populates new volumes from their data sources. Deletes a released volume's directory, then the volume. */
+/** Populates new volumes from their data sources. Deletes a released volume, and hands its files to a DeletedClaim. */
 export const localVolumeController = defineController({
   name: "local-volume-controller",
   identity: localVolumeProvisioner.name,
@@ -114,7 +121,9 @@ export const localVolumeController = defineController({
   filter: isLocalVolume,
   concurrency: 4,
   permissions: localVolumeProvisioner.permissions,
-  setUp({ client, recorder, world }, volumes) {
+  setUp({ client, informers, recorder, world }, volumes) {
+    const inventories = informers.informer(localVolumeInventories);
+    const namespaces = informers.informer(resourceReferences.namespaces);
     volumes.addIndex(bySource, sourceVolumesOf);
     /**
      * Volumes whose directories may already be deleted. They must not be used as a source, because a missing directory
@@ -137,21 +146,37 @@ export const localVolumeController = defineController({
       return true;
     }
 
+    async function disposeOfFiles(volume: PersistentVolume): Promise<void> {
+      // Until the move has finished or rolled back, the volume may point to an incomplete directory.
+      if (volumeHolderOf(volume)?.kind === "move") throw new Error("the volume is being moved");
+      const isIncomplete = volume.metadata.annotations?.[copyFromAnnotation] !== undefined;
+      const retentionMs = deletionRetentionMsOf(namespaces.get(retentionNamespace));
+      const namespace = namespaces.get(volume.spec.claimRef?.namespace ?? "");
+      const record =
+        !isIncomplete &&
+        newDeletedClaim({ volume, namespace, inventories: inventories.list(), nowMs: world.clock.now(), retentionMs });
+      if (record) await createIfAbsent(client, deletedClaims, record);
+      else await removeVolumeFromNode({ world, client }, locationOfVolume(volume));
+    }
+
     async function remove(volume: PersistentVolume, name: string): Promise<void> {
+      const { deletionTimestamp, finalizers } = volume.metadata;
       if (volumes.byIndex(bySource, name).length > 0) return;
+      // Another finalizer holds the volume, whose files were dealt with.
+      if (deletionTimestamp && !finalizers?.includes(reclaimFinalizer) && removed.has(name)) return;
       removed.add(name);
       try {
-        await removeVolumeFromNode({ world, client }, locationOfVolume(volume));
+        await disposeOfFiles(volume);
       } catch (error) {
         recorder.event(volume, { type: "Warning", reason: "VolumeFailedDelete", message: errorMessage(error) });
         throw error;
       }
-      if (volume.metadata.deletionTimestamp) await removeFinalizer(client, volumeResource, volume, reclaimFinalizer);
+      if (deletionTimestamp) await removeFinalizer(client, volumeResource, volume, reclaimFinalizer);
       else await deleteObject(client, volumeResource, volume);
     }
 
     return {
-      watches: [watch(volumes, sourceVolumesOf)],
+      watches: [watch(volumes, sourceVolumesOf), watch(inventories, () => []), watch(namespaces, () => [])],
       memories: [{ forget: (name) => void removed.delete(name) }],
       async reconcile(volume, name) {
         if (!isLocalVolume(volume)) return undefined;
@@ -163,6 +188,8 @@ export const localVolumeController = defineController({
           await remove(volume, name);
           return undefined;
         }
+        // An undeleted volume has its former name.
+        removed.delete(name);
         const needsFinalizer = isToDelete && !(metadata.deletionTimestamp && status?.phase === "Available");
         if (!needsFinalizer) await removeFinalizer(client, volumeResource, volume, reclaimFinalizer);
         else if (!metadata.deletionTimestamp) await addFinalizer(client, volumeResource, volume, reclaimFinalizer);

@@ -1,9 +1,16 @@
 /**
- * Deletes the contents of a terminating namespace, then removes its finalizer.
+ * Saves and deletes the contents of a terminating namespace, then removes its finalizer.
  *
  * @see k8s.io/kubernetes/pkg/controller/namespace
  */
-import { clusterImages, imageNamespaceOf, isReason, semanticallyEqual } from "#api/index.ts";
+import {
+  clusterImages,
+  deletionRetentionMsOf,
+  retentionNamespace,
+  imageNamespaceOf,
+  isReason,
+  semanticallyEqual,
+} from "#api/index.ts";
 import type { Namespace, Pod } from "#api/types/core.v1.ts";
 import {
   type Client,
@@ -14,10 +21,11 @@ import {
   resourceReferences,
 } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { defineController, watch } from "../controller.ts";
+import { defineController, eventPermission, watch } from "../controller.ts";
 import { preferredVersionsOnly, supportsVerbs } from "../shared/served-kinds.ts";
 import { undefinedIfNotFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
 import { namespaceFinalizer, planNamespace, type RemainingResource } from "./plan.ts";
+import { type NamespaceToSave, saveNamespace, savePermissions } from "./save.ts";
 
 const { namespaces: namespaceResource, pods: podResource } = resourceReferences;
 
@@ -26,6 +34,16 @@ const pollMsMin = 500;
 const pollMsPerKind = 4_000;
 /** Maximum kinds deleted concurrently. */
 const parallelMax = 8;
+/** How long a failure to save the objects may hold up their deletion. */
+const savingMsMax = 15_000;
+
+interface Deletion {
+  readonly uid: string;
+  readonly startMs: number;
+  /** The kinds that have no objects any more. */
+  readonly emptied: Set<string>;
+  isSaved?: true;
+}
 
 export const namespaceController = defineController({
   name: "namespace-controller",
@@ -35,13 +53,40 @@ export const namespaceController = defineController({
     { apiGroups: [""], resources: ["namespaces"], verbs: ["delete", "get", "list", "watch"] },
     { apiGroups: [""], resources: ["namespaces/finalize", "namespaces/status"], verbs: ["update"] },
     { apiGroups: ["*"], resources: ["*"], verbs: ["delete", "deletecollection", "get", "list"] },
+    ...savePermissions,
+    eventPermission,
   ],
-  setUp({ client, world, informers }, namespaces) {
+  setUp({ client, world, informers, options, recorder }, namespaces) {
     const pods = informers.informer(podResource);
     const isTerminating = (name: string) => namespaces.get(name)?.metadata.deletionTimestamp !== undefined;
     const keysForPod = ({ metadata: { namespace } }: Pod) => (namespace && isTerminating(namespace) ? [namespace] : []);
     /** A namespace that is stuck costs requests only for the kinds that still have objects. */
-    const deletions = new Map<string, { readonly startMs: number; readonly emptied: Set<string> }>();
+    const deletions = new Map<string, Deletion>();
+
+    /** Rejects while the failure may pass. After that, it reports the failure, and lets the deletion go on. */
+    async function save(toSave: Pick<NamespaceToSave, "namespace" | "resources" | "stale">, failingMs: number) {
+      const { namespace } = toSave;
+      const retentionMs = deletionRetentionMsOf(namespaces.get(retentionNamespace));
+      // With such a condition, an earlier leader has already deleted objects.
+      const hasBegun = namespace.status?.conditions?.some(({ type }) => type === "NamespaceContentRemaining");
+      if (retentionMs === 0 || hasBegun) return;
+      const isLastAttempt = failingMs >= savingMsMax;
+      const { error } = await saveNamespace(
+        { client, world, options },
+        { ...toSave, retentionMs, isLastAttempt },
+      ).catch((failure: unknown) => {
+        if (!isLastAttempt) throw failure;
+        return { error: errorMessage(failure) };
+      });
+      if (error === undefined) return;
+      world.log.warn("failed to save the objects of a deleted namespace", {
+        namespace: namespace.metadata.name,
+        error,
+      });
+      const message = `The deletion cannot be undone, because the objects could not be saved: ${error}`;
+      recorder.event(namespace, { type: "Warning", reason: "NamespaceNotSaved", message });
+    }
+
     return {
       watches: [watch(pods, keysForPod)],
       memories: [{ forget: (name) => void deletions.delete(name) }],
@@ -54,7 +99,12 @@ export const namespaceController = defineController({
         const { resources, stale } = await discoverResources(client);
         const discoveryErrors = stale.map((each) => `${each}: stale GroupVersion discovery: ${each}`);
         const nowMs = world.clock.monotonicMs();
-        const { startMs, emptied } = deletions.getOrInsert(name, { startMs: nowMs, emptied: new Set() });
+        const { uid } = namespace.metadata;
+        if (deletions.get(name)?.uid !== uid) deletions.set(name, { uid, startMs: nowMs, emptied: new Set() });
+        const deletion = deletions.get(name)!;
+        const { startMs, emptied } = deletion;
+        if (!deletion.isSaved) await save({ namespace, resources, stale }, nowMs - startMs);
+        deletion.isSaved = true;
         for (;;) {
           const isComplete = emptied.size === 0;
           const deleted = await deleteContent(

@@ -4,7 +4,17 @@
  *
  * @see k8s.io/kubernetes/pkg/controller/volume/{pvcprotection,pvprotection,vacprotection,ephemeral}
  */
-import { type Draft, isControlledBy, keyOf, type KubeObject, pvcKeysOf } from "#api/index.ts";
+import {
+  type Draft,
+  encodeSavedClaim,
+  isBoundTo,
+  isLocalVolume,
+  savedClaimAnnotation,
+  isControlledBy,
+  keyOf,
+  type KubeObject,
+  pvcKeysOf,
+} from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import { ignoreAlreadyExists, resourceReferences } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
@@ -13,6 +23,7 @@ import { byPvcKey, isPodTerminal } from "../shared/pods.ts";
 import { addFinalizer, removeFinalizer } from "../shared/writes.ts";
 
 const {
+  namespaces: namespaceResource,
   persistentVolumeClaims: claimResource,
   persistentVolumes: volumeResource,
   pods: podResource,
@@ -31,12 +42,28 @@ export const claimProtection = defineController({
   permissions: [
     { apiGroups: [""], resources: ["persistentvolumeclaims"], verbs: ["get", "list", "patch", "watch"] },
     { apiGroups: [""], resources: ["pods"], verbs: ["get", "list", "watch"] },
+    { apiGroups: [""], resources: ["persistentvolumes"], verbs: ["patch"] },
   ],
-  setUp({ client, informers }) {
+  setUp({ client, informers, world }) {
     const pods = informers.informer(podResource);
+    const volumes = informers.informer(volumeResource);
+    const namespaces = informers.informer(namespaceResource);
     pods.addIndex(byPvcKey, pvcKeysOf);
+
+    /** Never holds up the deletion, because `agent undelete` can derive a plain claim from the volume. */
+    async function saveOnLocalVolume(claim: PersistentVolumeClaim): Promise<void> {
+      const volume = volumes.get(claim.spec.volumeName ?? "");
+      if (volume === undefined || !isLocalVolume(volume) || !isBoundTo(volume, claim)) return;
+      const { name, uid } = volume.metadata;
+      const saved = encodeSavedClaim(claim, namespaces.get(claim.metadata.namespace)?.metadata.uid);
+      const patch = { metadata: { uid, annotations: { [savedClaimAnnotation]: saved } } };
+      await client.patch(volumeResource, { name }, patch, { type: "merge" }).catch((error: unknown) => {
+        world.log.warn("failed to save a deleted claim on its volume", { claim: keyOf(claim), error });
+      });
+    }
+
     return {
-      watches: [watch(pods, pvcKeysOf)],
+      watches: [watch(pods, pvcKeysOf), watch(volumes, () => []), watch(namespaces, () => [])],
       async reconcile(claim, key) {
         if (!claim.metadata.deletionTimestamp) {
           await addFinalizer(client, claimResource, claim, claimFinalizer);
@@ -47,6 +74,7 @@ export const claimProtection = defineController({
         // The informer may not have seen a newly created pod yet.
         const { items } = await client.list(podResource, { namespace: claim.metadata.namespace });
         if (items.some(isUsing)) return;
+        await saveOnLocalVolume(claim);
         await removeFinalizer(client, claimResource, claim, claimFinalizer);
       },
     };

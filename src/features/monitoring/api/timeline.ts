@@ -57,6 +57,12 @@ export type TimelineEntry = {
       readonly lastSeenTime?: string | undefined;
     }
   | { readonly type: "upgrade"; readonly from: string; readonly to: string }
+  /** Files of a deleted claim were erased. `object` is their node, and `claim` is `NAMESPACE/NAME`. */
+  | {
+      readonly type: "erasure";
+      readonly claim: string;
+      readonly reason: "expired" | "diskSpace" | "tooMany" | "requested";
+    }
   | { readonly type: "alert"; readonly receiver: string; readonly title: string; readonly isResolved: boolean }
   /** No server was recording until `endTime`, or some entries were dropped. A query's `objects` never exclude it. */
   | { readonly type: "gap"; readonly reason: "notRecorded" | "discarded" }

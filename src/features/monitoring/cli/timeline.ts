@@ -132,6 +132,15 @@ function summaryOf(catalog: ProblemCatalog, entry: TimelineEntry): string {
     }
     case "upgrade":
       return `The version changed from ${entry.from} to ${entry.to}.`;
+    case "erasure": {
+      const reasons = {
+        expired: "because they had expired",
+        diskSpace: "early, because the node needed the room",
+        tooMany: "early, because the cluster had too many deleted claims",
+        requested: "on request",
+      };
+      return `The files of the deleted claim ${entry.claim} were erased ${reasons[entry.reason]}.`;
+    }
     case "alert":
       return `Sent to ${entry.receiver}${entry.isResolved ? " as resolved" : ""}: ${entry.title}`;
     case "gap":

@@ -157,6 +157,12 @@ function describeEntry(entry: TimelineEntry): EntryDescription {
     }
     case "upgrade":
       return { tone: "idle", text: `${entry.from} → ${entry.to}` };
+    case "erasure":
+      return {
+        tone: entry.reason === "diskSpace" ? "busy" : "idle",
+        text: t.erasures[entry.reason],
+        detail: entry.claim,
+      };
     case "alert":
       return { tone: entry.isResolved ? "good" : "busy", text: entry.title, detail: `→ ${entry.receiver}` };
     case "gap":

@@ -1,6 +1,7 @@
 import { findDanglingImages } from "#api/client/index.ts";
 import {
   type ClusterImage,
+  imageKeeperOf,
   imageNamespaceOf,
   isDigestReference,
   type Manifest,
@@ -98,6 +99,8 @@ function findUnusedTags(
   const names = new Set([...used].flatMap((each) => [normalizeImageName(each), each.split("@").at(-1)]));
   const isUsed = ({ spec }: Manifest<ClusterImage>) =>
     [spec.reference, spec.id, spec.digest, pinnedDigestOf(spec)].some((name) => names.has(name));
-  const usedIds = new Set(images.filter(isUsed).map(({ spec }) => spec.id));
+  const usedIds = new Set(
+    images.filter((each) => isUsed(each) || imageKeeperOf(each.spec.reference)).map(({ spec }) => spec.id),
+  );
   return images.filter(({ spec }) => !isDigestReference(spec.reference) && !usedIds.has(spec.id));
 }

@@ -1,6 +1,6 @@
 /** The directories that hold local volumes, and those that belong to no volume. */
-import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
-import { localVolumeInventories, snapshotResources, volumeMoves } from "#api/index.ts";
+import { type Client, listIfServed, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
+import { deletedClaims, localVolumeInventories, snapshotResources, volumeMoves } from "#api/index.ts";
 import { UsageError } from "#cli/index.ts";
 import { backups, restores } from "#features/backup/api/index.ts";
 import { volumeReplications } from "#features/replication/api/index.ts";
@@ -32,6 +32,8 @@ export async function readVolumes(client: Client): Promise<VolumeState> {
     undefinedIfNotFound(client.list(snapshotResources.contents, {})),
   ]);
   return {
+    // Likewise, a DeletedClaim is created before its volume is deleted.
+    deletedClaims: await listIfServed(client, deletedClaims),
     localVolumeInventories: inventories,
     volumeMoves: moves,
     restores: restoring,
@@ -56,7 +58,7 @@ export function findUnknownDirectory({ volumes, unknown }: VolumeOverview, locat
   const release = `"agent delete persistentvolume ${metadata.name}"`;
   const advice =
     spec.persistentVolumeReclaimPolicy !== "Retain"
-      ? "it is deleted together with its claim"
+      ? 'to erase it, delete its claim, and run "agent erase pvc NAME"'
       : status?.phase === "Bound"
         ? `to release it, delete the claim ${spec.claimRef?.name}, and run ${release}`
         : `to release it, run ${release}`;

@@ -16,3 +16,9 @@ export const volumeRecoveryCommands: readonly CommandEntry[] = [
   { name: "accept", load: async () => (await import("./accept.ts")).volumeAcceptCommand },
   { name: "delete", load: async () => (await import("./delete.ts")).volumeDeleteCommand },
 ];
+
+/** Not subcommands: they stand beside `agent delete`. */
+export const undeleteCommands: readonly CommandEntry[] = [
+  { name: "undelete", load: async () => (await import("./undelete/undelete.ts")).undeleteCommand },
+  { name: "erase", load: async () => (await import("./undelete/erase.ts")).eraseCommand },
+];

@@ -45,6 +45,8 @@ async function listVolumes(io: Io, options: Options): Promise<void> {
       rows,
     ),
   );
+  if (listed.some(({ state }) => state === "Deleted"))
+    io.error('\nThe files of deleted claims are kept for a while. "agent undelete" shows until when.\n');
   if (listed.some(({ backup }) => backup === "Undecided"))
     io.error('\nBackups skip undecided volumes. Decide with "agent volume include" or "agent volume exclude".\n');
 }

@@ -78,7 +78,7 @@ const holder = { kind: "restore", name: "" } as const;
 
 type NewLocation = LocalVolumeLocation & { readonly annotations: Readonly<Record<string, string | null>> };
 
-async function planRestore(io: Io, argument: string, options: Options): Promise<Plan> {
+export async function planRestore(io: Io, argument: string, options: Options): Promise<Plan> {
   if ([options.backup, options.directory, options.standby, options.empty].filter(Boolean).length > 1) {
     throw new UsageError("specify only one of --backup NAME, --directory NODE/DIRECTORY, --standby and --empty");
   }

@@ -103,6 +103,11 @@ export const volumeProblemDefinitions = {
     remedy:
       'Give it to a claim with "agent volume restore CLAIM --directory {directory}", or delete it with "agent volume delete {directory}".',
   },
+  DeletedFilesNotErased: {
+    severity: "warning",
+    what: "The files of the deleted claim {claim} cannot be erased. They are in {directories}.",
+    remedy: "Fix the cause on the node. kubun keeps trying, and erases them then.",
+  },
   SnapshotMissing: {
     severity: "warning",
     what: "The snapshot's files are missing on node {node}, so it cannot be restored.",

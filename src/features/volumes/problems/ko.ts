@@ -83,6 +83,10 @@ export const volumeProblemsKorean: Readonly<Record<keyof typeof volumeProblemDef
     remedy:
       '"agent volume restore CLAIM --directory {directory}" 명령으로 클레임에 연결하거나, "agent volume delete {directory}" 명령으로 삭제하세요.',
   },
+  DeletedFilesNotErased: {
+    what: "삭제된 {claim} 클레임의 파일을 지울 수 없습니다. 파일은 {directories}에 있습니다.",
+    remedy: "노드에서 원인을 없애세요. kubun이 계속 다시 시도하여 파일을 지웁니다.",
+  },
   SnapshotMissing: {
     what: "{node} 노드에서 스냅샷의 파일이 사라져 복원할 수 없습니다.",
     remedy:

@@ -5,6 +5,7 @@ import {
   formerDirectoriesOf,
   isLocalVolume,
   isLocalVolumeUsed,
+  keyOf,
   localDirectoryOf,
   localVolumeNodeOf,
   volumeHolderOf,
@@ -56,6 +57,10 @@ export interface UnknownDirectory extends LocalDirectory {
   readonly hasNewerFiles?: boolean;
   /** Whether these are intact files of a volume whose current ones are damaged or older. */
   readonly isNeeded?: boolean;
+  /** Whether these are files of a deleted claim, which are erased when they expire. */
+  readonly isDeleted?: boolean;
+  /** Unknown if the cluster has lost the claim's record. */
+  readonly expirationTime?: string | undefined;
   readonly nodeName: string;
 }
 
@@ -138,6 +143,15 @@ export function volumeOverviewOf(state: VolumeState): VolumeOverview {
   const isSetAside = (directory: UnknownDirectory) =>
     setAside.has(directoryIdOf(directory)) ||
     persistentVolumes.some(({ metadata }) => metadata.name === directory.setAsideFrom);
+  const deleted = new Map(
+    state.deletedClaims?.flatMap(({ spec }) => spec.directories.map((id) => [id, spec] as const)),
+  );
+  const deletionOf = (directory: UnknownDirectory) => {
+    if (isSetAside(directory) || newer.has(directoryIdOf(directory))) return undefined;
+    const { claim, expirationTime } = deleted.get(directoryIdOf(directory)) ?? {};
+    if (claim) return { isDeleted: true, claim: keyOf(claim), expirationTime };
+    return directory.deletedAt === undefined ? undefined : { isDeleted: true };
+  };
   const known = {
     localVolumes: new Set([
       ...volumes.map(({ nodeName, directory }) => directoryIdOf({ nodeName, name: directory })),
@@ -156,6 +170,7 @@ export function volumeOverviewOf(state: VolumeState): VolumeOverview {
       .map((directory) => ({
         ...directory,
         ...formerClaimOf(directory),
+        ...deletionOf(directory),
         isSetAside: isSetAside(directory),
         hasNewerFiles: newer.has(directoryIdOf(directory)),
         isNeeded: needed.has(directoryIdOf(directory)) && directory.damage === undefined,
@@ -174,6 +189,8 @@ export interface VolumeListRow {
   /** A quantity, such as `10Gi`. */
   readonly capacity: string | undefined;
   readonly backupTime?: string | undefined;
+  /** When the files of a deleted claim are erased. */
+  readonly expirationTime?: string | undefined;
   /**
    * `HostPath`, `Mounted` and `Block` are BackupSource types. For these, `directory` is the path, or the volume name if
    * there is no path.
@@ -182,6 +199,7 @@ export interface VolumeListRow {
     | InspectedVolume["state"]
     | "SetAside"
     | "NewerFiles"
+    | "Deleted"
     | "Unknown"
     | "UnknownSnapshot"
     | "HostPath"
@@ -223,21 +241,23 @@ export function volumeListRows(state: VolumeState): readonly VolumeListRow[] {
         replication: replication && summarize(replication),
       }),
     ),
-    ...unknown.map(({ claim, nodeName, name, capacityBytes, kind, isSetAside, hasNewerFiles }): VolumeListRow => ({
-      claim,
-      node: nodeName,
-      directory: name,
-      capacity: capacityBytes?.toString(),
-      state: isSetAside
-        ? "SetAside"
-        : hasNewerFiles
-          ? "NewerFiles"
-          : kind === "localVolumes"
-            ? "Unknown"
-            : "UnknownSnapshot",
+    ...unknown.map((each): VolumeListRow => ({
+      claim: each.claim,
+      node: each.nodeName,
+      directory: each.name,
+      capacity: each.capacityBytes?.toString(),
+      expirationTime: each.expirationTime,
+      state: stateOfDirectory(each),
     })),
   ];
   return rows.toSorted((a, b) => (a.claim ?? "").localeCompare(b.claim ?? ""));
+}
+
+function stateOfDirectory({ kind, isSetAside, hasNewerFiles, isDeleted }: UnknownDirectory): VolumeListRow["state"] {
+  if (isSetAside) return "SetAside";
+  if (hasNewerFiles) return "NewerFiles";
+  if (isDeleted) return "Deleted";
+  return kind === "localVolumes" ? "Unknown" : "UnknownSnapshot";
 }
 
 function summarize({ metadata: { name }, status }: VolumeReplication): VolumeListRow["replication"] {

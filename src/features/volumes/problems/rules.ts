@@ -5,6 +5,7 @@ import {
   hostPathId,
   isConditionTrue,
   isNodeReady,
+  keyOf,
   localVolumeAnnotations,
   localVolumeDriver,
   rewindsOf,
@@ -79,7 +80,7 @@ export function* localVolumeProblems(state: VolumeState, context: RuleContext): 
   }
   yield* damagedVolumes(volumes, unknown);
   const downNodes = new Set(state.nodes?.filter((node) => !isNodeReady(node)).map(({ metadata }) => metadata.name));
-  for (const directory of unknown.filter(({ isSetAside }) => !isSetAside)) {
+  for (const directory of unknown.filter(({ isSetAside, isDeleted }) => !isSetAside && !isDeleted)) {
     // A node that is down has only its old inventory, and the rewind already says where the files are.
     if (directory.hasNewerFiles && downNodes.has(directory.nodeName)) continue;
     // The volume's own problem names these files, and nobody should be told to delete them.
@@ -97,6 +98,13 @@ export function* localVolumeProblems(state: VolumeState, context: RuleContext): 
       const detail = directory.copyTime && `It is a standby copy, with the writes before ${directory.copyTime}.`;
       yield { code, ...common, parameters: { directory: location, claim: directory.claim ?? "-" }, detail };
     }
+  }
+  for (const { metadata, spec, status } of state.deletedClaims ?? []) {
+    const since = metadata.deletionTimestamp;
+    if (since === undefined || status?.error === undefined || !context.isOverdue(since)) continue;
+    const parameters = { claim: keyOf(spec.claim), directories: spec.directories.join(", ") };
+    const described = withDescribeCommand("DeletedClaim", metadata, "kubun.dev");
+    yield { code: "DeletedFilesNotErased", ...described, since, parameters, detail: status.error };
   }
   yield* missingSnapshots(state, context);
   for (const { metadata, spec, status } of state.volumeMoves ?? []) {

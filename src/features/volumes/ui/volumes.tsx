@@ -9,6 +9,7 @@ import {
   showConfirmation,
   Button,
   type Column,
+  formatDateTime,
   ObjectLink,
   Page,
   StatusBadge,
@@ -27,6 +28,7 @@ const sources = { ...coreProblemSources, ...backupProblemSources, ...replication
 const sourceNames = [
   "persistentVolumes",
   "localVolumeInventories",
+  "deletedClaims",
   "volumeMoves",
   "nodes",
   "backups",
@@ -48,6 +50,7 @@ const tones: Readonly<Record<VolumeListRow["state"], StatusTone>> = {
   NodeLost: "bad",
   SetAside: "idle",
   NewerFiles: "busy",
+  Deleted: "idle",
   Unknown: "busy",
   UnknownSnapshot: "busy",
   HostPath: "idle",
@@ -65,6 +68,7 @@ export function Volumes() {
   // A cluster may not have the snapshot API, so the page does not wait for the last list.
   const state = lists.slice(0, -1).find(({ isComplete, error }) => !isComplete || error) ?? lists[0]!;
   const hasStandbys = rows.some(({ replication }) => replication);
+  const hasDeleted = rows.some(({ expirationTime }) => expirationTime);
   const columns = useMemo(
     (): readonly Column<VolumeListRow>[] => [
       { title: t.claim, width: 2, isEssential: true, value: ({ claim }) => claim },
@@ -103,9 +107,20 @@ export function Volumes() {
             } satisfies Column<VolumeListRow>,
           ]
         : []),
+      ...(hasDeleted
+        ? [
+            {
+              title: t.keptUntil,
+              width: 190,
+              value: (row) => row.expirationTime,
+              cell: ({ expirationTime: time }) =>
+                time && <span title={t.howToUndelete}>{formatDateTime(Date.parse(time))}</span>,
+            } satisfies Column<VolumeListRow>,
+          ]
+        : []),
       { title: t.directory, width: 3, value: ({ directory }) => directory },
     ],
-    [hasStandbys],
+    [hasStandbys, hasDeleted],
   );
   return (
     <Page title={t.localVolumes} isFull>

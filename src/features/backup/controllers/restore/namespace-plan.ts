@@ -8,6 +8,7 @@ import {
   type KubeObject,
   podSpecOf,
   podTemplateOf,
+  savedObjectsSecretType,
 } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { PersistentVolumeClaim, Pod, Secret, Service } from "#api/types/core.v1.ts";
@@ -97,6 +98,9 @@ function isWanted(object: KubeObject, { objects, source, name }: NamespaceRestor
       );
     case "PersistentVolumeClaim":
       return controller?.kind !== "Pod";
+    case "Secret":
+      // Its DeletedNamespace is not restored, so nothing could read or delete it.
+      return (object as Draft<Secret>).type !== savedObjectsSecretType;
     default:
       return true;
   }

@@ -1,27 +1,9 @@
 /** Restores the objects in one namespace. Existing objects are never changed, so it is idempotent. */
-import {
-  apiVersionOf,
-  type DiscoveredResource,
-  discoverResources,
-  imageReferencesOf,
-  resourceReferences,
-  undefinedIfNotFound,
-} from "#api/client/index.ts";
-import {
-  type Draft,
-  imageNamespaceOf,
-  isDigestReference,
-  isNodeReady,
-  isReason,
-  isWriteRejected,
-  type KubeObject,
-  podTemplateOf,
-} from "#api/index.ts";
-import { restoredByAnnotation } from "#api/kubun/index.ts";
-import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
+import { apiVersionOf, imageReferencesOf, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
+import { imageNamespaceOf, isDigestReference, isNodeReady, type KubeObject } from "#api/index.ts";
 import { createIfAbsent, PermanentError } from "#control/controllers/public.ts";
-import { errorMessage, linesOf, parseJson, sleep } from "#lib/base/index.ts";
-import { notRestoredWarning, snapshotContents } from "../../api/backups.ts";
+import { linesOf, parseJson } from "#lib/base/index.ts";
+import { snapshotContents } from "../../api/backups.ts";
 import { backupRules } from "../../api/kinds/backup-rule.ts";
 import type { Backup } from "../../api/kinds/backup.ts";
 import { type Restore, restores } from "../../api/kinds/restore.ts";
@@ -32,11 +14,11 @@ import { planNamespaceCopy } from "./copy/plan.ts";
 import { type PlannedObject, planNamespaceRestore } from "./namespace-plan.ts";
 import { readFromAnyCopy } from "./restore-copies.ts";
 import { restoreImages } from "./restore-images.ts";
+import { restoreObjects, volumeNameOf } from "./restore-objects.ts";
 
 /** The API server accepts no larger object. */
 const lineLengthMax = 8 * 2 ** 20;
 const namespaceLengthMax = 256 * 2 ** 20;
-const quotaWait = { pauseMs: 100, attemptsMax: 300 };
 
 export interface NamespaceRestoreResult {
   readonly message: string;
@@ -49,7 +31,7 @@ export async function restoreNamespace(
   restore: Restore,
   backup: Backup,
 ): Promise<NamespaceRestoreResult> {
-  const { client, engine, signal } = context;
+  const { client, engine } = context;
   const { administrator } = engine;
   const { source, name } = restore.spec.namespace!;
   const objects = await readObjects(context, backup, source);
@@ -61,64 +43,9 @@ export async function restoreNamespace(
   const input = { source, name, objects, volumes: backup.status!.volumes ?? [], rules, unique };
   const { planned, omissions } =
     name === source ? { planned: planNamespaceRestore(input), omissions: [] } : planNamespaceCopy(input);
-  const { resources } = await discoverResources(administrator, signal);
-  const resourceOf = ({ apiVersion, kind }: KubeObject): DiscoveredResource => {
-    const found = resources.find((each) => each.kind === kind && apiVersionOf(each) === apiVersion);
-    if (found === undefined) throw new Error(`the cluster does not serve ${apiVersion}`);
-    return found;
-  };
-
-  const failures: string[] = [];
-  const warnings = [...omissions];
-  /** New UID by the object's UID in the backup. */
-  const uids = new Map<string, string>();
-  const created: PlannedObject[] = [];
-  const claims: PlannedObject[] = [];
-  const firstWorkload = planned.find(({ wanted }) => podTemplateOf(wanted));
-  for (const each of planned) {
-    signal.throwIfAborted();
-    const { saved, wanted, volume, warning } = each;
-    if (each === firstWorkload) await waitForQuotas(context, name);
-    try {
-      const resource = resourceOf(wanted);
-      const read = () =>
-        administrator.get(resource, { name: wanted.metadata.name!, namespace: wanted.metadata.namespace });
-      // Read first, because a quota or a webhook may deny the creation of an object that already exists.
-      const existing = await undefinedIfNotFound(read());
-      const isCreated =
-        existing === undefined && (await createIfAbsent(administrator, resource, markedBy(restore, wanted)));
-      const object = existing ?? (await read());
-      const isNew = isCreated || object.metadata.annotations?.[restoredByAnnotation] === restore.metadata.uid;
-      uids.set(saved.metadata.uid!, object.metadata.uid!);
-      if (isNew) created.push(each);
-      if (isNew && warning) warnings.push(warning);
-      if (volume && volumeNameOf(object) === volumeNameOf(wanted)) claims.push(each);
-      else if (volume)
-        warnings.push(
-          `the claim ${wanted.metadata.name} exists and keeps its files; use "agent volume restore" to replace them`,
-        );
-    } catch (error) {
-      if (wanted.kind === "Namespace" || isReason(error, "ServiceUnavailable", "Timeout")) throw error;
-      failures.unshift(notRestoredWarning(`${wanted.kind} ${wanted.metadata.name}`, errorMessage(error)));
-    }
-  }
-
-  // Add owner references last, because the garbage collector deletes objects whose owner does not exist yet.
-  for (const { saved, wanted } of created) {
-    const ownerReferences = saved.metadata.ownerReferences?.flatMap((owner) =>
-      uids.has(owner.uid) ? [{ ...owner, uid: uids.get(owner.uid)! }] : [],
-    );
-    if (!ownerReferences?.length) continue;
-    const objectName = { name: wanted.metadata.name!, namespace: name };
-    await undefinedIfNotFound(
-      administrator.patch(resourceOf(wanted), objectName, { metadata: { ownerReferences } }, { type: "merge" }),
-    ).catch((error: unknown) => {
-      if (!isWriteRejected(error)) throw error;
-      failures.unshift(
-        notRestoredWarning(`${wanted.kind} ${objectName.name}`, `it lacks its owners: ${error.message}`),
-      );
-    });
-  }
+  const result = await restoreObjects({ ...context, client: administrator }, planned, restore.metadata.uid);
+  const { uids, created, claims } = result;
+  const failures = [...result.failures];
   await restoreClaims(context, restore, claims, uids);
   const images = objects.flatMap(imageReferencesOf).filter((each) => isDigestReference(each) || imageNamespaceOf(each));
   if (images.length > 0 && backup.status!.images?.length) {
@@ -128,29 +55,14 @@ export async function restoreNamespace(
   return {
     message: `${created.length} objects were created, and ${uids.size - created.length} already existed`,
     // The most important come first, because the list may be truncated.
-    warnings: [...failures, ...created.flatMap(({ wanted }) => describeRestoredAccess(wanted) ?? []), ...warnings],
+    warnings: [
+      ...failures,
+      ...created.flatMap(({ wanted }) => describeRestoredAccess(wanted) ?? []),
+      ...omissions,
+      ...result.warnings,
+    ],
   };
 }
-
-/** Admission ignores a quota until its controller has written its status. */
-async function waitForQuotas({ engine, world, signal }: BackupContext, namespace: string): Promise<void> {
-  for (let attempt = 0; ; attempt++) {
-    const { items } = await engine.administrator.list(resourceReferences.resourceQuotas, { namespace });
-    const pending = items.find(({ spec, status }) => Object.keys(spec?.hard ?? {}).length > 0 && !status?.hard);
-    if (pending === undefined) return;
-    if (attempt === quotaWait.attemptsMax) throw new Error(`the quota ${pending.metadata.name} is not enforced yet`);
-    await sleep(world.clock, quotaWait.pauseMs);
-    signal.throwIfAborted();
-  }
-}
-
-/** Lets a retry tell the objects of an earlier attempt from those that existed before the restore. */
-function markedBy(restore: Restore, object: KubeObject): KubeObject {
-  const annotations = { ...object.metadata.annotations, [restoredByAnnotation]: restore.metadata.uid };
-  return { ...object, metadata: { ...object.metadata, annotations } };
-}
-
-const volumeNameOf = (claim: KubeObject): string => (claim as Draft<PersistentVolumeClaim>).spec!.volumeName ?? "";
 
 async function restoreClaims(
   { client }: BackupContext,

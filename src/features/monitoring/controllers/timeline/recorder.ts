@@ -8,6 +8,7 @@ import {
   resourceReferences,
 } from "#api/client/index.ts";
 import {
+  deletedClaims,
   formatTime,
   isConditionTrue,
   isNodeReady,
@@ -24,7 +25,7 @@ import {
 } from "#api/problems/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Job } from "#api/types/batch.v1.ts";
-import type { ConfigMap, Namespace, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
+import type { ConfigMap, Event, Namespace, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import { listLockedApplications } from "#features/releases/api/lock.ts";
 import { fairShare, Retention, type World } from "#lib/base/index.ts";
 import { entryEndMs, type NodeRecord, type TimelineRecord } from "../../api/timeline-record.ts";
@@ -32,6 +33,7 @@ import type { TimelineEntry } from "../../api/timeline.ts";
 import { findInSlices, type ProblemScan, type ProblemScanner } from "../problem-scanner.ts";
 import { findDowntimeStartMs, findLastSeenMs, type LastWrite } from "./downtime.ts";
 import { crashesOf, releaseOf, rolloutOf, workloadNamesOf } from "./entries.ts";
+import { earlyErasuresOf, erasuresOf, freedFilesReason } from "./erasures.ts";
 import { Journal, retentionMs, timelineObject } from "./journal.ts";
 
 export interface TimelineRecorderOptions {
@@ -150,7 +152,7 @@ export class TimelineRecorder {
   async #watchObjects(): Promise<void> {
     const { configMaps, deployments, jobs, persistentVolumeClaims, pods } = resourceReferences;
     await this.#namespaces.synced;
-    await this.#watch(configMaps, (record) => this.#recordRelease(record), releaseOfLabel).synced;
+    await this.#watch(configMaps, (record) => this.#recordRelease(record), { labelSelector: releaseOfLabel }).synced;
     await this.#watch(deployments, (deployment, old) => this.#recordRollout(deployment, old)).synced;
     await this.#watch(pods, (pod, old) => this.#recordCrashes(pod, old)).synced;
     await this.#watch(jobs, (job, old) => {
@@ -160,15 +162,31 @@ export class TimelineRecorder {
       if (old && rewindsOf(claim) && rewindsOf(claim) !== rewindsOf(old))
         this.#rewoundClaims = withBriefObject(this.#rewoundClaims, claim);
     }).synced;
+    this.#watchErasures();
+  }
+
+  /** Does not wait for the informers, because a new cluster does not serve DeletedClaims yet. */
+  #watchErasures(): void {
+    const { clock } = this.#options.world;
+    const add = (entries: ReturnType<typeof erasuresOf>) => {
+      for (const entry of entries) this.add(`erasure/${entry.object.name}/${entry.claim}/${entry.reason}`, entry);
+    };
+    const records = this.#watch(deletedClaims, () => undefined);
+    records.subscribe(({ type, object }) => {
+      if (type === "deleted") add(erasuresOf(object, clock.now()));
+    });
+    const onEvent = (event: Event) =>
+      void records.synced.then(() => add(earlyErasuresOf(event, records.list(), clock.now())));
+    this.#watch(resourceReferences.events, onEvent, { fieldSelector: `reason=${freedFilesReason}` });
   }
 
   #watch<T extends KubeObject>(
     resource: ResourceReference<T>,
     onChange: (object: T, old?: T) => void,
-    labelSelector?: string,
+    selection: { readonly labelSelector?: string; readonly fieldSelector?: string } = {},
   ): Informer<T> {
     const { world, client } = this.#options;
-    const informer = createInformer({ world, client, resource, labelSelector });
+    const informer = createInformer({ world, client, resource, ...selection });
     informer.subscribe((change) => {
       if (change.type !== "deleted") onChange(change.object, change.type === "updated" ? change.old : undefined);
     });

@@ -1,0 +1,89 @@
+import { type Client, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
+import { type DeletedClaim, deletedClaims, deletedNamespaces, isNodeReady, keyOf, parseLocation } from "#api/index.ts";
+import { awaitResult, openSession } from "#cli/connection/index.ts";
+import { defineCommand, type Io, type OptionsOf, type Plan, UsageError } from "#cli/index.ts";
+import { isClaimOf, matchesId, parseTarget, readSettledDeletions } from "./deletions.ts";
+
+const syntax = defineCommand(
+  "erase <resource...>",
+  "erase what is kept of a deleted claim or namespace",
+  "Erase the files of a deleted claim, or the objects, files and images of a deleted namespace, without waiting " +
+    "until they expire. Backups and the object history keep their copies.",
+)
+  .option("--id <id>", "the deletion to erase, as agent undelete lists it (default: all of that name)")
+  .connected()
+  .examples("agent erase pvc data-db-0 -n shop", "agent erase namespace shop");
+
+export const eraseCommand = syntax.plans(planErase);
+
+async function planErase(io: Io, words: readonly string[], options: OptionsOf<typeof syntax>): Promise<Plan> {
+  const { client, namespace: usualNamespace } = await openSession(io, options);
+  const target = parseTarget(words, usualNamespace);
+  const { claimRecords, namespaces: saved, liveNamespaces } = await readSettledDeletions(io, client, target);
+  const isNamespace = target.claim === undefined;
+  const liveUid = liveNamespaces.get(target.namespace)?.metadata.uid;
+  const namespaces = saved.filter(
+    ({ metadata, spec }) => isNamespace && spec.namespace === target.namespace && matchesId(metadata.name, options.id),
+  );
+  const claims = claimRecords.filter(({ metadata, spec, spec: { namespaceUid = "" } }) => {
+    const isChosen = matchesId(isNamespace ? namespaceUid : metadata.name, options.id);
+    return isClaimOf(spec, target) && isChosen && !(isNamespace && namespaceUid === liveUid);
+  });
+  const what = isNamespace ? `namespace ${target.namespace}` : `claim ${target.claim} in ${target.namespace}`;
+  if (namespaces.length + claims.length === 0) {
+    throw new UsageError(
+      `nothing of a deleted ${what} waits to be erased; "agent undelete" lists what does. A volume with the policy Retain stays until you delete it`,
+    );
+  }
+
+  const data = {
+    namespaces: namespaces.map(({ metadata }) => metadata.name),
+    directories: claims.flatMap(({ spec }) => spec.directories),
+  };
+  const lines = [
+    ...(namespaces.length > 0 ? ["its saved objects and its own images"] : []),
+    ...claims.map(({ spec }) => `the files of ${keyOf(spec.claim)} in ${spec.directories.join(", ")}`),
+  ];
+  const text = `This permanently erases what is kept of the deleted ${what}:\n${lines.map((each) => `  ${each}\n`).join("")}`;
+  return {
+    interaction: "confirm",
+    describe: () => ({ text, data }),
+    async apply(print) {
+      for (const { metadata } of claims)
+        await undefinedIfNotFound(client.delete(deletedClaims, { name: metadata.name }));
+      for (const { metadata } of namespaces)
+        await undefinedIfNotFound(client.delete(deletedNamespaces, { name: metadata.name }));
+      const pendingNodes = await awaitErasure(io, client, claims);
+      const outcome =
+        pendingNodes.length > 0
+          ? `, except for its files on ${pendingNodes.join(", ")}, which are erased when the node is ready again`
+          : "";
+      print({ text: `the deleted ${what} is erased${outcome}\n`, data: { ...data, pendingNodes } });
+      return pendingNodes.length > 0 ? 1 : 0;
+    },
+  };
+}
+
+/** Returns the nodes that are down, and still have files. */
+async function awaitErasure(io: Io, client: Client, claims: readonly DeletedClaim[]): Promise<readonly string[]> {
+  const uids = new Set(claims.map(({ metadata }) => metadata.uid));
+  async function read() {
+    const { items: nodes } = await client.list(resourceReferences.nodes, {});
+    const down = new Set(nodes.filter((node) => !isNodeReady(node)).map(({ metadata }) => metadata.name));
+    const { items } = await client.list(deletedClaims, {});
+    return items
+      .filter(({ metadata }) => uids.has(metadata.uid))
+      .map(({ spec, status }) => ({
+        step: `erasing ${spec.directories.join(", ")}${status?.error ? `: ${status.error}` : ""}`,
+        downNodes: spec.directories.map((each) => parseLocation(each).nodeName).filter((name) => down.has(name)),
+      }));
+  }
+  const left = await awaitResult(io, {
+    activity: "waiting for the nodes",
+    read,
+    pendingOf: (records) => records.find(({ downNodes }) => downNodes.length === 0)?.step,
+    stallMsMax: 10 * 60_000,
+    advice: 'The cluster keeps trying, and "agent status" reports a failure.',
+  });
+  return [...new Set(left.flatMap(({ downNodes }) => downNodes))];
+}

@@ -1,0 +1,63 @@
+/** `agent undelete` without arguments. */
+import { deletionRetentionAnnotation, parseDeletionRetention, retentionNamespace } from "#api/index.ts";
+import type { Report } from "#cli/index.ts";
+import { formatTable } from "#cli/output/index.ts";
+import { type Deletions, formatMinute, shortIdOf } from "./deletions.ts";
+
+interface DeletionRow {
+  readonly kind: "Namespace" | "PersistentVolumeClaim";
+  readonly namespace: string;
+  readonly name: string;
+  readonly id: string;
+  readonly deletionTime: string;
+  /** Absent for a retained volume, which never expires. */
+  readonly expirationTime: string | undefined;
+  readonly state: string;
+}
+
+export function listDeletions({ namespaces, claims }: Deletions, selected: string | undefined): Report {
+  const all: readonly DeletionRow[] = [
+    ...namespaces.map(({ metadata, spec: { namespace, expirationTime }, status }): DeletionRow => ({
+      kind: "Namespace",
+      namespace,
+      name: namespace,
+      id: metadata.name,
+      deletionTime: metadata.creationTimestamp!,
+      expirationTime,
+      state: status?.parts ? "Kept" : "NotSaved",
+    })),
+    ...claims.map(({ claim: { metadata }, id, deletionTime, record, files }): DeletionRow => ({
+      kind: "PersistentVolumeClaim",
+      namespace: metadata.namespace ?? "",
+      name: metadata.name,
+      id,
+      deletionTime,
+      expirationTime: record?.spec.expirationTime,
+      state: files,
+    })),
+  ];
+  const data = all
+    .filter(({ namespace }) => (selected ?? namespace) === namespace)
+    .toSorted((a, b) => a.namespace.localeCompare(b.namespace));
+  const rows = data.map(({ kind, namespace, name, id, deletionTime, expirationTime, state }) => [
+    namespace,
+    `${kind === "Namespace" ? "namespace" : "pvc"}/${name}`,
+    state,
+    formatMinute(deletionTime),
+    expirationTime === undefined ? "never" : formatMinute(expirationTime),
+    shortIdOf(id),
+  ]);
+  const text = formatTable(["NAMESPACE", "NAME", "STATE", "DELETED", "EXPIRES", "ID"], rows);
+  return { text: rows.length > 0 ? text : "No deleted claims or namespaces are kept.\n", data };
+}
+
+/** Returns a line if the setting is off or invalid. */
+export function describeRetention({ liveNamespaces }: Deletions): string {
+  const setting = liveNamespaces.get(retentionNamespace)?.metadata.annotations?.[deletionRetentionAnnotation];
+  if (setting === undefined) return "";
+  const where = `the annotation ${deletionRetentionAnnotation} of the namespace ${retentionNamespace}`;
+  const retentionMs = parseDeletionRetention(setting);
+  if (retentionMs === undefined)
+    return `Warning: ${where} is ignored; write "off", or a duration such as 12h or 30d, up to 365d\n`;
+  return retentionMs === 0 ? `New deletions cannot be undone, because ${where} turns that off.\n` : "";
+}
