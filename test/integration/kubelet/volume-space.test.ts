@@ -175,6 +175,46 @@ describe("a volume that is over its claim", () => {
 });
 
 describe("the files of deleted claims", () => {
+  test.each([
+    ["logs", "pool"],
+    ["replicated.logs", "disk"],
+  ] as const)("outlast the writer of %s that takes the room of the %s", async (logs, other) => {
+    await using t = await startNode();
+    const gone = ["gone", "replicated.gone"];
+    for (const name of gone) t.leave(name, 1, deletedOn(28));
+    for (const name of [logs, "replicated.db"]) await t.deploy(name, "10Mi");
+    await t.world.advance(10_000);
+    for (let rounds = 0; rounds < 200 && (await t.isRunning(logs)); rounds++) {
+      t.write(logs, 1);
+      t.host[other].roomBytes -= 10 * mebibyte;
+      await t.world.advance(10);
+    }
+    await t.untilPhase(logs, "Failed");
+    await t.runPod("next", logs);
+    await t.world.advance(60_000);
+    expect([await t.isRunning("next"), t.left(...gone)]).toEqual([false, gone]);
+  });
+
+  test("outlast a growth of the pool, which only looks like a fast writer", async () => {
+    await using t = await startNode();
+    const image = { sizeBytes: 2 ** 31, backedBytes: 2 ** 31 };
+    let usedBytes = 0;
+    t.host.storage.poolState = () => ({
+      ...t.host.pool,
+      freeBytes: image.sizeBytes - usedBytes,
+      image: { ...image, diskRoomBytes: t.host.disk.roomBytes },
+    });
+    t.host.storage.resizePool = async (_, size) => {
+      t.host.disk.roomBytes -= size.backedBytes - image.backedBytes;
+      Object.assign(image, size);
+    };
+    t.leave("gone", 100, deletedOn(28));
+    await t.deploy("replicated.db", "10Gi");
+    usedBytes = 1200 * mebibyte;
+    await t.world.advance(60_000);
+    expect([image.backedBytes > 2 ** 31, t.left("gone")]).toEqual([true, ["gone"]]);
+  });
+
   test.each(["", "replicated."])("are freed oldest first, as far as a claim %sdb needs the room", async (prefix) => {
     await using t = await startNode();
     const names = ["a-newer", "b-older", "c-aside"].map((name) => prefix + name);

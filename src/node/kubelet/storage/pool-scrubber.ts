@@ -11,6 +11,8 @@ export interface PoolScrubberOptions {
   readonly world: World;
   readonly host: KubeletHost;
   readonly paths: PoolPaths;
+  /** Without room for a scrub, the files are read instead. That does not check the second copy of the metadata. */
+  readonly hasRoom: () => boolean;
   /** Called when `damage` has changed. */
   readonly onDamage?: () => void;
 }
@@ -123,7 +125,7 @@ export class PoolScrubber {
     try {
       const before = host.storage.poolState(paths).errors;
       this.#background = pace === "background" ? yielded : undefined;
-      const isIntact = await host.storage.scrubPool(paths, pace, signal);
+      const isIntact = this.#options.hasRoom() && (await host.storage.scrubPool(paths, pace, signal));
       this.#background = undefined;
       const damage = isIntact ? {} : await this.#findAll();
       const durationMs = world.clock.monotonicMs() - startMs;
@@ -132,7 +134,8 @@ export class PoolScrubber {
       this.#record = { dueAtMs, errors: isIntact ? before : host.storage.poolState(paths).errors, damage };
       this.#restsUntilMs = isIntact && pace === "background" ? 0 : this.#restAfter(startMs);
       this.#checked.clear();
-      if (!isIntact) world.log.error("found unreadable data in the pool", { subvolumes: Object.keys(damage).join() });
+      if (Object.keys(damage).length > 0)
+        world.log.error("found unreadable data in the pool", { subvolumes: Object.keys(damage).join() });
       await this.#save();
     } catch (error) {
       if (yielded.signal.aborted) return;

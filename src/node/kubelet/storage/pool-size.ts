@@ -24,8 +24,9 @@ const shrinkBytesMax = 2 * gibibyte;
 const roundUp = (bytes: number): number => Math.ceil(bytes / gibibyte) * gibibyte;
 const roundDown = (bytes: number): number => Math.floor(bytes / stepBytes) * stepBytes;
 
+/** Leaves a step to the ordinary volumes. */
 const ceilingOf = ({ backedBytes, diskRoomBytes }: PoolImage): number =>
-  roundDown(backedBytes + Math.max(0, diskRoomBytes));
+  roundDown(backedBytes + Math.max(0, diskRoomBytes - stepBytes));
 
 /** Returns what can be written to the pool if it grows as far as its disk allows. */
 export const poolRoomOf = (image: PoolImage, freeBytes: number): number =>
@@ -53,6 +54,13 @@ export function planPoolShrink(image: PoolImage, demand: PoolDemand): PoolSize |
   const backedBytes = Math.max(neededBytes, roundDown(image.backedBytes - shrinkBytesMax));
   return { backedBytes, sizeBytes: Math.max(backedBytes, promisedSizeOf(image, demand)) };
 }
+
+/** A scrub can make btrfs allocate two copies of a metadata chunk for good, each up to a tenth of the file system. */
+export const hasRoomForScrub = (image: PoolImage | undefined, roomBytes: number): boolean =>
+  roomBytes >= headroomBytes + 2 * Math.min(gibibyte, (image?.sizeBytes ?? Infinity) / 10);
+
+export const isShrinking = (from: PoolSize, to: PoolSize): boolean =>
+  to.sizeBytes < from.sizeBytes || to.backedBytes < roundDown(from.backedBytes);
 
 const promisedSizeOf = (image: PoolImage, { freeBytes, promisedBytes }: PoolDemand): number =>
   promisedBytes === 0

@@ -123,13 +123,14 @@ describe("damage", () => {
     host.put(`${copy}/01/rows`, "1");
     let { pool } = first;
     await pool.open();
-    await world.advance(hourMs);
+    await world.advance(hourMs / 4);
     host.damageFile(`${copy}/01/rows`);
-    for (let hours = 0; hours < 30; hours += 3) {
+    for (const hours of [3, 10, 7, 10]) {
       pool.stop();
+      await world.advance(hours * hourMs);
       ({ pool } = setUp(host, world));
       await pool.reopen();
-      await world.advance(3 * hourMs);
+      await world.advance(60_000);
     }
     expect(scrubs).toHaveBeenCalledTimes(2);
     expect(pool.damaged).toEqual([`${copy}/01`]);
@@ -157,6 +158,7 @@ describe("damage", () => {
     expect(await pool.check(5_000)).toEqual({ problems: [], isComplete: true });
     host.damageFile(`${path}/rows`);
     host.pool.roomBytes = 0;
+    spyOn(host.storage, "scrubPool").mockRejectedValue(new Error("a scrub needs room"));
     expect((await pool.check(5_000))!.problems).toMatchObject([
       { code: "VolumePoolFull" },
       { code: "VolumePoolDamaged", detail: `${path} (claim shop/db): "rows"` },
@@ -202,15 +204,27 @@ describe("an image", () => {
 
   test("offers no more than its disk has", async () => {
     const context = setUp();
-    const disk = withImage(context, 5 * gibibyte);
+    const disk = withImage(context, 5.2 * gibibyte);
     context.addVolume("db", 1000 * gibibyte);
     await context.pool.fit();
     expect(disk.sizeBytes).toBe(7 * gibibyte);
-    disk.roomBytes = gibibyte;
+    disk.roomBytes = 1.2 * gibibyte;
     await context.world.advance(250);
     expect(disk.sizeBytes).toBe(3 * gibibyte);
     await expect(context.pool.reserve(3 * gibibyte)).rejects.toThrow(PoolFullError);
     expect(context.pool.problems).toEqual([]);
+  });
+
+  test("is not full while it shrinks", async () => {
+    const context = setUp();
+    const disk = withImage(context, 5 * gibibyte);
+    await context.pool.reserve(3 * gibibyte);
+    const resize = spyOn(context.host.storage, "resizePool").mockImplementation(() => {
+      disk.usedBytes = 10 * gibibyte;
+      return new Promise(() => {});
+    });
+    await context.world.advance(70_000);
+    expect([resize.mock.calls.length, context.pool.fault]).toEqual([1, undefined]);
   });
 
   test("returns freed space to the disk", async () => {
@@ -218,7 +232,7 @@ describe("an image", () => {
     const disk = withImage(context, 50 * gibibyte);
     await context.pool.reserve(20 * gibibyte);
     disk.usedBytes = 20 * gibibyte;
-    await context.world.advance(hourMs);
+    await context.world.advance(120_000);
     expect(disk.backedBytes).toBe(21 * gibibyte);
     disk.usedBytes = 2 ** 20;
     await context.world.advance(70_000);

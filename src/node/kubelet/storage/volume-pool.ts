@@ -14,7 +14,7 @@ import {
   type PoolVolume,
 } from "./pool-problems.ts";
 import { PoolScrubber } from "./pool-scrubber.ts";
-import { planPoolShrink, planPoolSize, poolBytesMin, poolRoomOf } from "./pool-size.ts";
+import { hasRoomForScrub, isShrinking, planPoolShrink, planPoolSize, poolBytesMin, poolRoomOf } from "./pool-size.ts";
 import type { PoolPaths, PoolSize, PoolState } from "./storage-host.ts";
 import { VolumeLabels } from "./volume-labels.ts";
 
@@ -82,12 +82,18 @@ export class VolumePool {
   /** Since when the image has been larger than it needs to be. */
   #spareSinceMs: number | undefined;
   #shrinkRetryAtMs = 0;
+  #resizedAtMs = -Infinity;
+  #isShrinking = false;
   #isAdjusting = false;
 
   constructor(options: VolumePoolOptions) {
     this.#options = options;
     this.paths = poolPathsOf(options.directory);
-    this.#scrubber = new PoolScrubber({ ...options, paths: this.paths });
+    this.#scrubber = new PoolScrubber({
+      ...options,
+      paths: this.paths,
+      hasRoom: () => hasRoomForScrub(this.#state?.image, this.#roomBytes),
+    });
   }
 
   /** Why the volumes in the pool cannot be written now. */
@@ -161,6 +167,11 @@ export class VolumePool {
   measureSpareBytes(): number {
     if (this.#state) this.#observe();
     return this.#roomBytes - claimReserveBytes;
+  }
+
+  /** On the monotonic clock. Infinite during a resize. */
+  get resizedAtMs(): number {
+    return this.#resizedAtMs;
   }
 
   /** Whether freeing files in the pool can return space to its disk. */
@@ -262,7 +273,10 @@ export class VolumePool {
     const { world, host } = this.#options;
     const nowMs = world.clock.monotonicMs();
     try {
-      const { image, ...state } = host.storage.poolState(this.paths);
+      const latest = host.storage.poolState(this.paths);
+      // While btrfs shrinks, it counts all that it gives up as used.
+      const { image, freeBytes } = this.#isShrinking ? this.#state! : latest;
+      const state = { ...latest, freeBytes };
       if (state.writeErrors > (this.#state?.writeErrors ?? Infinity))
         this.#failedWrites = { firstMs: this.#failedWrites?.firstMs ?? nowMs, lastMs: nowMs };
       else if (nowMs - (this.#failedWrites?.lastMs ?? 0) > failing.pauseMsMax) this.#failedWrites = undefined;
@@ -332,11 +346,15 @@ export class VolumePool {
   }
 
   async #resize(size: PoolSize): Promise<void> {
+    this.#isShrinking = isShrinking(this.#state!.image!, size);
     this.#backedBytes = 0;
+    this.#resizedAtMs = Infinity;
     try {
       await this.#options.host.storage.resizePool(this.paths, size);
       this.#backedBytes = size.backedBytes;
     } finally {
+      this.#isShrinking = false;
+      this.#resizedAtMs = this.#options.world.clock.monotonicMs();
       this.#observe();
     }
   }

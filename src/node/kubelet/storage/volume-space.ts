@@ -28,7 +28,7 @@ import type { VolumePool } from "./volume-pool.ts";
 
 export interface VolumeSpaceOptions extends DeletedFilesOptions {
   readonly client: Client;
-  readonly pool: Pick<VolumePool, "paths" | "measureSpareBytes" | "canShrink" | "shrinkNow">;
+  readonly pool: Pick<VolumePool, "paths" | "measureSpareBytes" | "canShrink" | "resizedAtMs" | "shrinkNow">;
   readonly writers: () => readonly LocalVolumeWriter[];
   /** Called when pods that have waited for room may start. */
   readonly onRoom: () => void;
@@ -65,7 +65,7 @@ export class VolumeSpace {
   /** The room that the last relief has left. Nothing more is done until the shortage gets worse. */
   readonly #relievedAt = new Map<Space, number>();
   /** This map and the next two are keyed by the volume's path. */
-  readonly #stopped = new Map<string, MeasuredVolume>();
+  readonly #stopped = new Map<string, MeasuredVolume & { readonly space: Space }>();
   readonly #samples = new Map<string, { readonly bytes: number; readonly atMs: number }>();
   readonly #walks = new Map<string, Promise<number>>();
   #relief: SpaceRelief | undefined;
@@ -100,7 +100,8 @@ export class VolumeSpace {
   async admit({ pod, persistent, readOnly }: VolumeRequest): Promise<void> {
     if (readOnly || isMountOnlyPod(pod)) return;
     const path = localPathOf(this.#options.directory, "localVolumes", localDirectoryOf(persistent!));
-    const room = this.#roomOf(this.#spaceOf(path));
+    const space = this.#stopped.get(path)?.space ?? this.#spaceOf(path);
+    const room = this.#roomOf(space);
     // A restarted kubelet has forgotten whom it has stopped.
     const isTight = this.#stopped.has(path) ? !hasAmpleRoom(room) : room.roomBytes < roomLimitOf(room, Infinity);
     if (isTight && pod.status?.phase !== "Running") {
@@ -111,7 +112,7 @@ export class VolumeSpace {
         usedBytes: await this.#walk(path),
       };
       if (isOverClaim(volume)) {
-        this.#stopped.set(path, volume);
+        this.#stopped.set(path, { ...volume, space });
         throw new Error(explainStop(volume));
       }
     }
@@ -177,11 +178,15 @@ export class VolumeSpace {
 
   /** Returns whether it has stopped one. */
   #stopWriter(space: Space): Promise<boolean> {
-    const { world, writers } = this.#options;
+    const { world, writers, directory } = this.#options;
     return this.#stopping.run(async () => {
       const reading = this.#readings.get(space) ?? this.#read(space);
       if (!this.#isWorse(space, this.#roomOf(space))) return false;
-      const inSpace = writers().filter(({ path }) => this.#spaceOf(path) === space && !this.#stopped.has(path));
+      // The pool grows at the cost of its disk, and a full disk keeps it from growing.
+      const sharesDisk = this.#isOnDisk(directory);
+      const inSpace = writers().filter(
+        ({ path }) => (sharesDisk || this.#spaceOf(path) === space) && !this.#stopped.has(path),
+      );
       const isFast = reading.bytesPerMs * measureMs.slow > roomFloorOf(reading);
       const { measured, isComplete } = await this.#measure(inSpace, isFast ? measureMs.fast : measureMs.slow);
       const furthest = findFurthestOverClaim(measured);
@@ -190,7 +195,7 @@ export class VolumeSpace {
 
       if (furthest) {
         const message = explainStop(furthest);
-        this.#stopped.set(furthest.path, furthest);
+        this.#stopped.set(furthest.path, { ...furthest, space });
         world.log.warn("stopping the pods of a volume that is over its claim", { claim: furthest.claim });
         const pods = inSpace.filter(({ path }) => path === furthest.path).map(({ pod }) => pod);
         const result = Promise.all(pods.map(async (pod) => this.#relief?.killPod(pod, message)));
@@ -298,7 +303,7 @@ export class VolumeSpace {
         );
         return raceTimeout(world.clock, upkeepMs, { result, late: false });
       };
-      if (!hasAmpleRoom(this.#roomOf(this.#spaceOf(path))) && !(await isEnlarged())) continue;
+      if (!hasAmpleRoom(this.#roomOf(volume.space)) && !(await isEnlarged())) continue;
       this.#stopped.delete(path);
       onRoom();
     }
@@ -308,7 +313,10 @@ export class VolumeSpace {
     const atMs = this.#options.world.clock.monotonicMs();
     const room = this.#roomOf(space);
     const last = this.#readings.get(space);
-    const reading = { ...room, atMs, bytesPerMs: last ? fillRateOf(last, room, atMs - last.atMs) : 0 };
+    const isResized = last !== undefined && this.#options.pool.resizedAtMs >= last.atMs && space === "disk";
+    // The pool takes a gigabyte at once, and then nothing.
+    const bytesPerMs = last ? fillRateOf(last, isResized ? last : room, atMs - last.atMs) : 0;
+    const reading = { ...room, atMs, bytesPerMs };
     this.#readings.set(space, reading);
     return reading;
   }

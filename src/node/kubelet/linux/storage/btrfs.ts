@@ -59,11 +59,14 @@ function subvolumeInfoOf(path: string) {
   };
 }
 
-/** Unlike statfs(2), this counts the writes that are still in the page cache, which can be gigabytes. */
-export function freeBytesOf(path: string): number {
-  const reserved = `${fileSystemInfoOf(path).sysfs}/allocation/data/bytes_may_use`;
-  const { bavail, bsize } = statfsSync(path);
-  return bavail * bsize - (existsSync(reserved) ? Number(readFileSync(reserved, "utf8")) : 0);
+/**
+ * Returns how much less is free than statfs(2) says. That omits the writes that are in the page cache or on their way to
+ * the disk, which can be gigabytes. It also omits the free space of a chunk while a scrub reads it.
+ */
+export function uncountedBytesOf(path: string): number {
+  const data = `${fileSystemInfoOf(path).sysfs}/allocation/data`;
+  const read = (name: string) => (existsSync(data) ? Number(readFileSync(`${data}/bytes_${name}`, "utf8")) : 0);
+  return read("may_use") + read("reserved") - read("readonly");
 }
 
 /**

@@ -59,6 +59,14 @@ describe.skipIf(cannotRun(noRoot, noBtrfs))("a pool", () => {
     timeoutMs,
   );
 
+  test("counts the writes that btrfs has not committed", async () => {
+    const spareBytes = pool.measureSpareBytes();
+    await sh(
+      `dd if=/dev/zero of=${volume}/direct bs=1M count=64 oflag=direct; head -c 64M /dev/zero > ${volume}/cached`,
+    );
+    expect(spareBytes - pool.measureSpareBytes()).toBeGreaterThanOrEqual(128 * 2 ** 20);
+  });
+
   test(
     "names the files with a flipped bit, and follows them into later snapshots",
     async () => {

@@ -32,7 +32,7 @@ import { findHostProgram, hostSearchPath, hostUserNamespace, mountPointsBelowSyn
 import { localDirectories } from "../../storage/local-directories.ts";
 import { poolBytesMin } from "../../storage/pool-size.ts";
 import type { DiskRoom, PoolPaths, PoolSize, PoolState } from "../../storage/storage-host.ts";
-import { destroySubvolume, deviceErrorsOf, freeBytesOf, isBtrfs, isSubvolume } from "./btrfs.ts";
+import { destroySubvolume, deviceErrorsOf, isBtrfs, isSubvolume, uncountedBytesOf } from "./btrfs.ts";
 
 /** A discard would return the preallocated blocks to the host. */
 const mountOptions = "loop,noatime,nodiscard";
@@ -49,30 +49,33 @@ export function poolBlocker(): string | undefined {
 }
 
 export function poolStateOf({ root, image }: PoolPaths, reserves: readonly DiskReserve[]): PoolState {
+  const uncountedBytes = uncountedBytesOf(root);
   const fileSystem = statfsSync(root);
   const devices = deviceErrorsOf(root);
-  const file = statSync(image, { throwIfNoEntry: false });
   const parent = dirname(root);
+  // In this order, blocks that the image takes meanwhile do not seem to be missing.
+  const roomBytes = diskRoomBytes(parent, reserves);
+  const file = statSync(image, { throwIfNoEntry: false });
   // The pool outlives an image that someone has deleted, but it cannot be resized.
   const isOnDisk = fileSystem.blocks === statfsSync(parent).blocks;
   const reservedBytes = isOnDisk ? Math.max(0, ...reservesOn(fileSystem, reserves).map(({ bytes }) => bytes)) : 0;
   return {
-    freeBytes: freeBytesOf(root) - reservedBytes,
+    freeBytes: fileSystem.bavail * fileSystem.bsize - uncountedBytes - reservedBytes,
     isReadOnly: isReadOnly(root),
     errors: devices.reduce((sum, { all }) => sum + all, 0),
     writeErrors: devices.length === 0 ? 0 : Math.min(...devices.map(({ writes }) => writes)),
     image: file && {
       sizeBytes: fileSystem.blocks * fileSystem.bsize,
       backedBytes: Math.min(file.size, file.blocks * 512),
-      diskRoomBytes: diskRoomBytes(parent, reserves),
+      diskRoomBytes: roomBytes,
     },
   };
 }
 
 export function diskRoomOf(path: string, reserves: readonly DiskReserve[]): DiskRoom {
-  const { blocks, bavail, bsize } = statFileSystem(path);
-  const unflushedBytes = existsSync(path) && isBtrfs(path) ? bavail * bsize - freeBytesOf(path) : 0;
-  return { roomBytes: diskRoomBytes(path, reserves) - unflushedBytes, totalBytes: blocks * bsize };
+  const { blocks, bsize } = statFileSystem(path);
+  const uncountedBytes = existsSync(path) && isBtrfs(path) ? uncountedBytesOf(path) : 0;
+  return { roomBytes: diskRoomBytes(path, reserves) - uncountedBytes, totalBytes: blocks * bsize };
 }
 
 /** btrfs frees a deleted subvolume in the background, and XFS a deleted file. */
@@ -127,6 +130,8 @@ export async function resizePool({ root, image }: PoolPaths, { sizeBytes, backed
   if (keptBytes < statSync(image).size) {
     await run("btrfs", "filesystem", "sync", root);
     await resizeImage(keptBytes);
+    // ext4 counts the blocks as free only once its journal has them.
+    await run("sync", image);
   }
   await run("fallocate", "--length", String(backedBytes), image);
   if (sizeBytes === fileSystemBytes()) return;
