@@ -95,6 +95,7 @@ export const tierRules: readonly Row[] = [
   ["test/e2e/{power/replicated-volumes,replicated-reboot}", "full", "binary", "btrfs", "fast restic"],
   ["test/e2e/{backup,power}/*", "full", "binary", "fast restic"],
   ["test/e2e/{faults,users,local-volumes,node-loss,upgrade,install,three-node-install}", "full", "binary"],
+  ["test/e2e/volume-space", "full", "binary", "btrfs"],
   ["test/e2e/disks", "full", "binary", "restic", "bindfs"],
   ["test/e2e/store-failure", "full", "binary", "restic"],
   ["test/upgrade/mixed-nodes", "full", "binary", "released commits", "etcd"],

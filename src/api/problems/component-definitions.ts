@@ -321,7 +321,7 @@ export const componentProblemDefinitions = {
     severity: "critical",
     what: "Files in the pool of replicated volumes on node {name} are damaged, and cannot be read.",
     remedy:
-      'Check the disk with dmesg and smartctl. A standby copy is sent again automatically. For a claim, run "agent status".',
+      'Check the disk with dmesg and smartctl. A standby copy is sent again automatically. For a claim, run "agent status". Delete a damaged VolumeSnapshot, or a set-aside directory with "agent volume delete NODE/DIR".',
   },
   VolumeOverClaim: {
     severity: "critical",

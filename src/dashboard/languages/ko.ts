@@ -189,7 +189,7 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
   VolumePoolDamaged: {
     what: "{name} 노드의 복제 볼륨 풀에 있는 파일이 손상되어 읽을 수 없습니다.",
     remedy:
-      'dmesg와 smartctl로 디스크를 점검하세요. 대기 사본은 자동으로 다시 전송됩니다. 클레임의 파일이라면 "agent status"를 실행하세요.',
+      'dmesg와 smartctl로 디스크를 점검하세요. 대기 사본은 자동으로 다시 전송됩니다. 클레임의 파일이라면 "agent status"를 실행하세요. 손상된 VolumeSnapshot은 삭제하고, 따로 보관된 디렉터리는 "agent volume delete NODE/DIR" 명령으로 삭제하세요.',
   },
   VolumeOverClaim: {
     what: "디스크가 곧 가득 찰 상황이어서, {name} 노드가 클레임보다 커진 볼륨의 파드를 중지했습니다.",

@@ -17,6 +17,8 @@ const floor = { bytesMax: 32 * 2 ** 20, share: 0.02 };
 const lead = { ms: 1_000, bytesMax: 256 * 2 ** 20, share: 0.15 };
 /** No writer fills the room between two checks. */
 const fastestBytesPerMs = 4 * 2 ** 20;
+/** A remedy has a limited length. */
+const commandsMax = 3;
 const rateHalfLifeMs = 250;
 const checkMs = { filling: 20, idle: 100, max: 5_000 };
 /** File systems take some blocks even for an empty directory. */
@@ -63,8 +65,8 @@ export const explainStop = (volume: MeasuredVolume): string =>
   `${describeExcess(volume)}, and the node's disk is nearly full; ${isMeasured(volume) ? `to enlarge the claim, run: ${enlargeCommandOf(volume)}` : "free up space"}`;
 
 export function overClaimProblemOf(volumes: readonly MeasuredVolume[]): ComponentProblem {
-  const commands = volumes.filter(isMeasured).map(enlargeCommandOf).join("; ");
-  const advice = `Free up space on the disk, or move the volume with "agent volume move CLAIM". To let its pods use the remaining space, enlarge the claim: ${commands}`;
+  const commands = volumes.filter(isMeasured).slice(0, commandsMax).map(enlargeCommandOf).join("; ");
+  const advice = `Free up space on the disk, or move the volume with "agent volume move CLAIM". To enlarge the claim, so that its pods use the remaining space, run: ${commands}`;
   return {
     code: "VolumeOverClaim",
     detail: volumes.map(describeExcess).join("; "),

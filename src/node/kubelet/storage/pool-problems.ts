@@ -33,6 +33,8 @@ const faults = {
   full: { code: "VolumePoolFull", state: "is full" },
 } as const;
 
+/** A Node's condition cuts a longer remedy, and with it a pod's name. */
+const remedyLengthMax = 800;
 const nameLengthMax = 100;
 const damageLengthMax = 1024;
 
@@ -69,8 +71,8 @@ function faultProblemOf(
       return `agent delete pod -n ${namespace} ${keys.map((key) => key.split("/")[1]).join(" ")}`;
     },
   );
-  const remedy = `Fix the disk's error, which dmesg shows. The node mounts the pool again once no pod uses it, so run: ${commands.join("; ")}`;
-  return pods.size === 0 ? { code, detail } : { code, detail, remedy };
+  const remedy = `Fix the disk's error, which dmesg shows. The node mounts the pool again once no pod uses it. To delete the pods, run: ${commands.join("; ")}`;
+  return pods.size === 0 || remedy.length > remedyLengthMax ? { code, detail } : { code, detail, remedy };
 }
 
 /** `damage` is keyed by the path of the subvolume. */
