@@ -86,7 +86,8 @@ describe.skipIf(cannotRun(skipReason))("host paths", () => {
     await Promise.all([writesTo(pgdata()), writesTo(onMachine("disk")), takesOrders("shop/wiki")]);
     expect(await codes()).not.toContain("VolumeNotInBackup");
     const { code, stderr } = await cluster.cli(["backup", "create", "--to", `node:m1:${target()}`, ...password()]);
-    expect([code, stderr]).toEqual([0, expect.stringContaining("default/data-own-0 is not in the backup")]);
+    expect([code, stderr]).toEqual([1, expect.stringContaining("default/data-own-0 is not in the backup")]);
+    expect(await agent("backup", "list")).toMatch(/^backup-\S+ +Incomplete /m);
     const list = await agent("volume", "list");
     expect(list).toMatch(/default\/data-own-0 +HostPath .* undecided /);
     expect(list).toMatch(/HostPath .* old +m1:.*\/shop\/pgdata/);

@@ -106,7 +106,7 @@ describe("a schedule that keeps one backup", () => {
     await controller.world.advance(1);
     expect(await controller.reconcile("daily")).toEqual({ requeueAfterMs: hourMs / 2 });
     expect(controller.events).toEqual([
-      "Warning BackupOverdue daily: A complete backup is overdue. Last complete backup: never",
+      "Warning BackupOverdue daily: A backup is overdue. Last successful backup: never",
     ]);
   });
 

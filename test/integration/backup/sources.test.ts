@@ -65,7 +65,7 @@ afterAll(() => cluster[Symbol.asyncDispose]());
 test("data omitted from backups is reported until the user includes or excludes it", async () => {
   expect(await commands()).toEqual([]);
   const { status } = await cluster.backUp(bucket);
-  expect([status!.phase, status!.volumes]).toEqual(["Completed", []]);
+  expect([status!.phase, status!.volumes]).toEqual(["PartiallyFailed", []]);
   expect(status!.skipped!.map(({ source, reason }) => `${source} ${reason}`)).toEqual([
     "default/cloud Undecided",
     "default/disk Undecided",

@@ -40,6 +40,8 @@ export const snapshotContents = {
 
 /** Tags a snapshot of the store that was taken before the rest of its backup finished. */
 export const earlyStateTag = "early";
+/** Tags a snapshot of the store whose backup is not complete. */
+export const incompleteStateTag = "incomplete";
 
 /** Returns the value of the tag `name=value`, or an empty string. */
 export const snapshotTagOf = ({ tags = [] }: ResticSnapshot, name: string): string =>
@@ -70,6 +72,14 @@ export const repositoryUrl = (location: string, name: string): string =>
   `${location.replace(/(?<!\/)\/+$/, "")}${location.endsWith(":") ? "" : "/"}${name}`;
 
 export const isBackupFinished = ({ status }: Backup): boolean => status !== undefined && status.phase !== "Running";
+
+/** Reports whether the backup saved all that it was meant to, so that a retry would add nothing. */
+export const hasBackupSucceeded = ({ status }: Backup): boolean =>
+  status?.phase === "Completed" || (status?.phase === "PartiallyFailed" && status.errors?.length === 0);
+
+/** Unlike `hasBackupSucceeded`, false if undecided data is missing. Older releases called such a backup `Completed`. */
+export const isBackupComplete = ({ status }: Backup): boolean =>
+  status?.phase === "Completed" && !status.skipped?.some(({ reason }) => reason === "Undecided");
 
 export const isRestoreFinished = ({ status }: Restore): boolean =>
   status?.phase === "Succeeded" || status?.phase === "Failed";
@@ -146,8 +156,8 @@ export function backupStateOf(backup: Backup) {
   const { spec, status } = backup;
   if (spec.discard) return "Deleting";
   if (status === undefined) return "Waiting";
-  if (status.phase === "Failed" || !status.lostCopies?.length) return status.phase;
-  return isBackupLost(backup) ? "Lost" : "CopyLost";
+  if (status.phase !== "Failed" && status.lostCopies?.length) return isBackupLost(backup) ? "Lost" : "CopyLost";
+  return hasBackupSucceeded(backup) && !isBackupComplete(backup) ? "Incomplete" : status.phase;
 }
 
 /** Returns a name such as `daily-20261226-030000`. */

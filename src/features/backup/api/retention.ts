@@ -3,6 +3,7 @@ import { applyRetentionPolicy } from "#lib/base/index.ts";
 import { restoredFromOf } from "./backup-sources.ts";
 import {
   backupTimeOf,
+  hasBackupSucceeded,
   isBackupDamaged,
   isBackupLost,
   isRestoreFinished,
@@ -38,8 +39,7 @@ export function expiredBackups(
   const { last = 3, daily = 7, weekly = 4, monthly = 6 } = policy ?? {};
   const timeMsOf = (backup: Backup) => parseTime(backupTimeOf(backup))!;
   const keep = { last, calendar: { daily, weekly, monthly, timeMsOf } };
-  const withPhase = (all: readonly Backup[], phase: string) => all.filter(({ status }) => status!.phase === phase);
-  const complete = withPhase(ended, "Completed");
+  const complete = ended.filter(hasBackupSucceeded);
   // A lost or damaged backup never displaces an intact backup. It is still retained as usual, because its disk may come
   // back, and most of its files may be readable.
   const retain = (all: readonly Backup[]) => [
@@ -58,7 +58,7 @@ export function expiredBackups(
   const kept = new Set([
     ...retain(complete),
     ...retain(ended.filter(({ status }) => status!.phase !== "Failed")),
-    ...withPhase(sinceComplete, "Failed").slice(0, 1),
+    sinceComplete.find(({ status }) => status!.phase === "Failed"),
     ended.find(isVerified),
     complete.find(isVerified),
     ...Array.from(volumeNames, newestWith),

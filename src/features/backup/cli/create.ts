@@ -3,7 +3,7 @@ import { awaitObject, openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { formatData, isDataFormat, oneLine } from "#cli/output/index.ts";
 import { formatBytes } from "#lib/base/index.ts";
-import { backupNameAt, isBackupFinished } from "../api/backups.ts";
+import { backupNameAt, backupStateOf, isBackupComplete, isBackupFinished } from "../api/backups.ts";
 import { describeEmptiedVolume, emptiedVolumesOf } from "../api/emptied-volumes.ts";
 import { type Backup, backups } from "../api/kinds/backup.ts";
 import { describeSkippedSources } from "./backups.ts";
@@ -52,14 +52,16 @@ async function createBackup(io: Io, options: Options): Promise<number> {
   else if (phase !== "Failed") {
     const parts = `the store, its keys, ${images.length > 0 ? "the loaded images, " : ""}and ${volumes.length} volume${volumes.length === 1 ? "" : "s"}`;
     io.out(
-      `backup/${backup.metadata.name} in ${spec.target.location} has ${parts}: ${formatBytes(sizeBytes)}, of which ${formatBytes(addedBytes)} are new\n`,
+      `backup/${backup.metadata.name} in ${spec.target.location} ${isBackupComplete(backup) ? "has" : "is incomplete. It has"} ${parts}: ${formatBytes(sizeBytes)}, of which ${formatBytes(addedBytes)} are new\n`,
     );
   }
   io.error(describeSkippedSources(backup));
   await warnOfEmptiedVolumes(io, client, backup);
   for (const repair of backup.status?.repairs ?? []) io.error(`Warning: ${oneLine(repair)}\n`);
   for (const error of errors) io.error(`error: ${oneLine(error)}\n`);
-  return phase === "Completed" ? 0 : 1;
+  if (backupStateOf(backup) === "Incomplete")
+    io.error("error: the backup is usable, but incomplete until you include or exclude the data above\n");
+  return isBackupComplete(backup) ? 0 : 1;
 }
 
 async function warnOfEmptiedVolumes(io: Io, client: Client, { status }: Backup): Promise<void> {

@@ -5,6 +5,7 @@ import { formatData, formatTable, isDataFormat } from "#cli/output/index.ts";
 import { formatBytes } from "#lib/base/index.ts";
 import {
   compareBackups,
+  incompleteStateTag,
   isInFuture,
   isVerificationPending,
   backupStateOf,
@@ -71,16 +72,17 @@ async function listStoredBackups(io: Io, from: string, options: Options): Promis
     time: each.time,
     clusterId: snapshotTagOf(each, "cluster"),
     finished: !isEarlyStateSnapshot(each),
+    ...(each.tags.includes(incompleteStateTag) && { incomplete: true }),
   }));
   if (isDataFormat(options.output)) return io.out(formatData(listed, options.output));
   io.out(
     formatTable(
       ["BACKUP", "AGE", "CLUSTER", "FINISHED"],
-      listed.map(({ name, time, clusterId, finished }) => [
+      listed.map(({ name, time, clusterId, finished, incomplete }) => [
         name,
         isInFuture(time, Date.now()) ? "in the future" : formatAge(time, Date.now()),
         clusterId,
-        finished ? "yes" : "no",
+        finished ? `yes${incomplete ? ", but incomplete" : ""}` : "no",
       ]),
     ),
   );

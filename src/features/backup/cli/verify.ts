@@ -1,7 +1,7 @@
 import { awaitObject, openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { formatData, isDataFormat, oneLine } from "#cli/output/index.ts";
-import { isVerificationPending } from "../api/backups.ts";
+import { isBackupComplete, isVerificationPending } from "../api/backups.ts";
 import { backups } from "../api/kinds/backup.ts";
 import { describeOmissions, describeSkippedSources, findBackup } from "./backups.ts";
 
@@ -36,10 +36,10 @@ async function verifyBackup(io: Io, given: string | undefined, options: Options)
     isDone: (each) => !isVerificationPending(each),
   });
   if (backup === undefined) throw new UsageError(`the backup ${name} was deleted during verification`);
-  const { phase, errors = [], repairs = [], verification } = backup.status ?? {};
+  const { errors = [], repairs = [], verification } = backup.status ?? {};
   const { error, omissions = [], uncheckedRepositories: unchecked = [] } = verification ?? {};
   // Omissions alone are no failure, because a volume may have been created while the backup ran.
-  const isIncomplete = phase !== "Completed";
+  const isIncomplete = !isBackupComplete(backup);
   const hasPassed = !error && !isIncomplete && unchecked.length === 0;
   if (isDataFormat(options.output)) io.out(formatData(backup, options.output));
   else if (hasPassed)
@@ -47,7 +47,8 @@ async function verifyBackup(io: Io, given: string | undefined, options: Options)
 
   for (const warning of [...repairs, ...errors]) io.error(`Warning: ${oneLine(warning)}\n`);
   io.error(describeSkippedSources(backup) + describeOmissions(omissions));
-  if (isIncomplete) io.error(`error: ${name} is incomplete; run "agent backup create"\n`);
+  const state = error || unchecked.length > 0 ? "incomplete" : "intact, but incomplete";
+  if (isIncomplete) io.error(`error: ${name} is ${state}; follow the warnings, and run "agent backup create"\n`);
   if (error) io.error(`error: verification of ${name} failed: ${oneLine(error)}\n`);
   for (const reason of new Set(unchecked.map((each) => each.error)))
     io.error(`error: verification of ${name} could not finish, and will be retried: ${oneLine(reason)}\n`);

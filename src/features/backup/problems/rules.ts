@@ -17,6 +17,7 @@ import {
   restoredBackupAnnotation,
   suspendedByRestoreAnnotation,
   backupTimeOf,
+  hasBackupSucceeded,
 } from "../api/backups.ts";
 import { describeEmptiedVolume, emptiedVolumesOf, mayBeEmpty } from "../api/emptied-volumes.ts";
 import type { Backup } from "../api/kinds/backup.ts";
@@ -145,7 +146,7 @@ function* repositoryProblems({ backups = [], damagedRepositories = [] }: BackupS
     const usable = finishedBackups(backups).filter(
       (each) => each.spec.target.location === target.location && each.status?.phase !== "Failed",
     );
-    const newest = [usable[0], usable.find(({ status }) => status?.phase === "Completed")];
+    const newest = [usable[0], usable.find(hasBackupSucceeded)];
     const severity = newest.some((each) => each && isBackupDamaged(each)) ? "critical" : "warning";
     if (error === undefined)
       yield { code: "BackupDataLost", severity, ...common, detail: `affected: ${[...affected].join(", ")}` };

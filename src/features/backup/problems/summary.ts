@@ -3,11 +3,13 @@ import { parseTime } from "#api/index.ts";
 import { type BackupSource, findBackupSources, withoutSpecialFiles } from "../api/backup-sources.ts";
 import {
   finishedBackups,
+  isBackupComplete,
   isBackupLost,
   isInFuture,
   lastVerifiedOf,
   backupTimeOf,
   backupsWithLostCopies,
+  hasBackupSucceeded,
 } from "../api/backups.ts";
 import type { Backup, BackupSchedule } from "../api/kinds/backup.ts";
 import type { BackupState } from "./state.ts";
@@ -16,7 +18,7 @@ export interface BackupTargetSummary {
   readonly location: string;
   /** The newest restorable backup. */
   readonly newest: Backup | undefined;
-  /** The newest backup, if it failed or is incomplete. */
+  /** The newest backup, if it has errors. */
   readonly failed: Backup | undefined;
   /** The most recently verified backup, if its verification failed. */
   readonly damaged: Backup | undefined;
@@ -31,6 +33,7 @@ export interface BackupTargetSummary {
   readonly isScheduled: boolean;
   readonly late: readonly BackupSchedule[];
   readonly lastSuccessfulTime: string | undefined;
+  readonly lastCompleteTime: string | undefined;
   readonly lastVerificationTime: string | undefined;
 }
 
@@ -49,7 +52,8 @@ export function summarizeBackupTargets(
       lastVerifiedOf(ended.filter(isGood))?.status?.verification?.time,
       ...schedules.map(({ status }) => status?.lastVerificationTime),
     ];
-    const success = ended.find(({ status }) => status!.phase === "Completed");
+    const success = ended.find(hasBackupSucceeded);
+    const complete = ended.find(isBackupComplete);
     return {
       location,
       newest: ended.find((each) => each.status!.phase !== "Failed" && !isBackupLost(each)),
@@ -64,6 +68,7 @@ export function summarizeBackupTargets(
         ({ spec, status }) => !spec.suspend && (parseTime(status?.overdueTime) ?? Infinity) <= nowMs,
       ),
       lastSuccessfulTime: success && backupTimeOf(success),
+      lastCompleteTime: complete && backupTimeOf(complete),
       lastVerificationTime: verifiedTimes.filter(Boolean).sort().at(-1),
     };
   });

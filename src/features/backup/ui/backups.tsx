@@ -32,6 +32,7 @@ const tones = {
   Waiting: "idle",
   Running: "busy",
   Completed: "good",
+  Incomplete: "bad",
   PartiallyFailed: "bad",
   Failed: "bad",
   CopyLost: "bad",

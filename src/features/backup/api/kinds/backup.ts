@@ -43,7 +43,10 @@ export interface Backup extends LiveObject {
   readonly status?: BackupStatus;
 }
 
-/** A `PartiallyFailed` backup contains the store, but is missing a volume, the images, or one of several copies. */
+/**
+ * A `PartiallyFailed` backup contains the store, but is missing a volume, the images, or one of several copies. If it has
+ * no errors, it lacks only undecided data.
+ */
 const backupPhases = ["Running", "Completed", "PartiallyFailed", "Failed"] as const;
 
 /** All timestamps are in RFC 3339 format. */

@@ -23,6 +23,7 @@ import { type BackupSource, claimOfVolume } from "../../api/backup-sources.ts";
 import {
   clusterRepository,
   earlyStateTag,
+  incompleteStateTag,
   isRestoreFinished,
   lastVerifiedOf,
   repositoryHostOf,
@@ -294,6 +295,7 @@ export class BackupRun {
       // Each repository has its own counter, because a repository outlives Backup objects and even clusters.
       const sequence = Math.max(0, ...(await repository.snapshots()).map(snapshotSequenceOf)) + 1;
       const tags = [...options.tags, ...moreTags, `sequence=${sequence}`];
+      if (status.phase !== "Completed") tags.push(incompleteStateTag);
       return repository.saveDirectory(staged.path, { ...options, tags });
     });
   }
@@ -316,7 +318,10 @@ export class BackupRun {
     const { volumes, errors: omissions } = fitVolumesInStatus(this.#volumes);
     const all = [...new Set([...first, ...this.#errors, ...omissions])].map((error) => error.slice(0, errorLengthMax));
     return {
-      phase: all.length === 0 ? "Completed" : "PartiallyFailed",
+      phase:
+        all.length === 0 && this.#skipped.every(({ reason }) => reason !== "Undecided")
+          ? "Completed"
+          : "PartiallyFailed",
       errors:
         all.length <= errorsMax
           ? all

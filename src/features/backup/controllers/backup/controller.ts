@@ -52,7 +52,7 @@ export const backupController: ControllerDescriptor<BackupOptions> = {
             }
           : await runs.run(backup, (signal) => new BackupRun(contextOf(signal), backup, others).run(sequence));
       await patchBackupStatus(client, backup, { ...status, message: null });
-      if (status.phase !== "Completed") warn(backup, "BackupFailed", status.errors![0]!);
+      if (status.errors?.[0] !== undefined) warn(backup, "BackupFailed", status.errors[0]);
       for (const repair of status.repairs ?? []) warn(backup, "BackupRepositoryRepaired", repair);
     }
 

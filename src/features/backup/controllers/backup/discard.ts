@@ -1,6 +1,6 @@
 /** Deletes the data of backups. Runs only on the leader. */
 import { errorMessage } from "#lib/base/index.ts";
-import { repositoryHostOf } from "../../api/backups.ts";
+import { repositoryHostOf, hasBackupSucceeded } from "../../api/backups.ts";
 import type { Backup } from "../../api/kinds/backup.ts";
 import type { BackupContext } from "../engine.ts";
 import { hasResticReason, BackupRepositories, isHostRemoved } from "../repositories.ts";
@@ -35,7 +35,7 @@ export async function discardBackups(
       if (await health.recorded()) continue;
 
       // A backup that ran out of space, or a failed prune, leaves data that no snapshot references.
-      const mayHaveLeftovers = discarded.some(({ status }) => status?.phase !== "Completed" || status.discardError);
+      const mayHaveLeftovers = discarded.some((each) => !hasBackupSucceeded(each) || each.status!.discardError);
       if (own.length > 0 || mayHaveLeftovers) await repository.prune();
     } catch (error) {
       context.signal.throwIfAborted();

@@ -12,6 +12,7 @@ import {
   restoredBackupAnnotation,
   backupSequenceOf,
   backupsWithLostCopies,
+  hasBackupSucceeded,
 } from "../../api/backups.ts";
 import type { Backup, BackupSchedule, BackupStatus, RepositoryName } from "../../api/kinds/backup.ts";
 import type { Restore } from "../../api/kinds/restore.ts";
@@ -117,5 +118,5 @@ function lacksCopies([newest, previous]: readonly Backup[], nodes: readonly Node
     newest!.spec.target.copies ?? Infinity,
     nodes.filter(isNodeReady).length - 1,
   );
-  return newest!.status!.phase === "Completed" && countOf(newest) < possible;
+  return hasBackupSucceeded(newest!) && countOf(newest) < possible;
 }

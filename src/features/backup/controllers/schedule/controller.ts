@@ -71,7 +71,7 @@ export const backupScheduleController = defineController<BackupSchedule, BackupO
 
         const { nextScheduleTime, overdueTime, lastSuccessfulTime = "never" } = plan.status;
         if ((parseTime(overdueTime) ?? Infinity) <= nowMs) {
-          const message = `A complete backup is overdue. Last complete backup: ${lastSuccessfulTime}`;
+          const message = `A backup is overdue. Last successful backup: ${lastSuccessfulTime}`;
           recorder.event(schedule, { type: "Warning", reason: "BackupOverdue", message });
         }
         const waits = [nextScheduleTime, overdueTime]

@@ -8,6 +8,7 @@ import {
   isInFuture,
   isVerificationPending,
   backupTimeOf,
+  hasBackupSucceeded,
 } from "../../api/backups.ts";
 import type { Backup, BackupSchedule, BackupScheduleStatus } from "../../api/kinds/backup.ts";
 import { expiredBackups, type RetentionExceptions } from "../../api/retention.ts";
@@ -42,7 +43,7 @@ export function planBackupSchedule(input: BackupScheduleInput): BackupSchedulePl
   const message =
     typeof parsed === "string" ? parsed : after(nowMs) === undefined ? "the schedule never fires" : undefined;
   const ended = finishedBackups(backups);
-  const success = ended.find(({ status }) => status!.phase === "Completed");
+  const success = ended.find(hasBackupSucceeded);
   const verified = ended.flatMap(({ status }) =>
     status!.verification && !status!.verification.error ? [status!.verification.time] : [],
   );
@@ -97,7 +98,7 @@ function retryTimeOf(
   { lastMs, nowMs }: { readonly lastMs: number; readonly nowMs: number },
 ): number {
   const { phase, completionTime } = newest?.status ?? {};
-  if (phase !== "Failed" && phase !== "PartiallyFailed") return Infinity;
+  if ((phase !== "Failed" && phase !== "PartiallyFailed") || hasBackupSucceeded(newest!)) return Infinity;
   return (isInFuture(completionTime, nowMs) ? lastMs : parseTime(completionTime)!) + retryMs[phase];
 }
 
