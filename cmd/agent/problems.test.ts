@@ -360,6 +360,10 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
     ...backupsOf(backup(verified, { target: { ...target, location: "nodes" } })),
     nodes: [node({ type: "Ready", status: "True" })],
   },
+  BackupHostRemoved: {
+    ...backupsOf(backup(verified, { target: { ...target, location: "node:old:/mnt" } })),
+    nodes: [node({ type: "Ready", status: "True" })],
+  },
   BackupCopyUnchecked: backupsOf(backup({ ...verified, uncheckedRepositories: [{ ...copy, error: "refused" }] })),
   BackupDatedInFuture: backupsOf(backup(verified, {}, -3_600)),
   VolumeNotInBackup: unsaved({ nfs: { server: "nas", path: "/" } }),

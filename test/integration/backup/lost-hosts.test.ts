@@ -1,8 +1,15 @@
 /** A repository host disappears while restic is using it. restic itself would keep waiting for minutes. */
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { backupRules, backups, isBackupFinished, newBackupRule } from "#features/backup/api/index.ts";
-import { BackupCluster, volumeCopyLocations } from "./harness.ts";
+import {
+  backupRules,
+  backups,
+  backupSchedules,
+  isBackupFinished,
+  isBackupLost,
+  newBackupRule,
+} from "#features/backup/api/index.ts";
+import { BackupCluster, testBackupTarget, volumeCopyLocations } from "./harness.ts";
 
 let cluster: BackupCluster;
 
@@ -72,4 +79,25 @@ test("a verification stops waiting for a silent repository host", async () => {
   const { status } = await cluster.untilBackup(name, (each) => each.status!.verification);
   expect(status!.verification!.uncheckedRepositories![0]!.error).toContain("the node m2 is not responding");
   expect(status!.verification!.uncheckedRepositories!.map(({ location }) => location)).toEqual(["node:m2", "node:m2"]);
+});
+
+test("after the node with the backup directory has left, status names a target that exists", async () => {
+  const { client } = cluster;
+  const location = "node:m2:/mnt/my disk";
+  const spec = { schedule: "@yearly", target: testBackupTarget(location) };
+  await client.create(backupSchedules, { metadata: { name: "default" }, spec });
+  await cluster.until("the first backup", async () => (await cluster.listBackups()).some(isBackupFinished), 0);
+  await client.delete(resourceReferences.nodes, { name: "m2" });
+  cluster.refuses = (nodeName) => nodeName === "m2";
+  await cluster.until("its loss is known", async () => (await cluster.listBackups()).some(isBackupLost), 10_000);
+  expect((await cluster.backUp(location)).status!.phase).toBe("Failed");
+  const advice = async () => (await cluster.problems()).map(({ code, command }) => `${code}: ${command}`);
+  expect(await advice()).toEqual(["BackupHostRemoved: agent backup schedule --name default --to nodes"]);
+
+  await client.delete(backupSchedules, { name: "default" });
+  expect(await advice()).toEqual(["BackupHostRemoved: agent backup create --to nodes"]);
+  await client.delete(resourceReferences.nodes, { name: "m3" });
+  expect(await advice()).toEqual(["BackupHostRemoved: agent backup create --to 'node:m1:/mnt/my disk'"]);
+  await cluster.backUp("node:m1:/mnt/my disk");
+  expect(await advice()).toEqual([]);
 });

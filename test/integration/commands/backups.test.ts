@@ -85,6 +85,16 @@ transcript("backup schedule changes only the settings that it is given", async (
   ]);
 });
 
+transcript("a target on a node that has left is replaced", async () => {
+  await addNodes();
+  setVariable("RESTIC_PASSWORD", "given");
+  await add(backupSchedules, "default", {
+    spec: { schedule: "@daily", target: { ...target, location: "node:old:/mnt" } },
+  });
+  await run("backup create");
+  await runEach("backup schedule", ["", "--suspend", "--name default --to nodes"]);
+});
+
 transcript("a dry run of backup schedule names the backups that a shorter retention would delete", async () => {
   await addNodes();
   setVariable("RESTIC_PASSWORD", "given");

@@ -80,9 +80,13 @@ async function planSchedule(io: Io, cron: string | undefined, options: Options):
             merge,
           )
         : await client.create(backupSchedules, { metadata: { name }, spec });
+      // The controller makes only a schedule's first backup at once.
+      const hasMoved = before !== undefined && before.spec.target.location !== target.location;
+      if (hasMoved && !suspend)
+        await client.create(backups, { metadata: { generateName: `${name}-` }, spec: { target, scheduleName: name } });
       const text = `backupschedule/${name} ${before ? "configured" : "created"}\n${formatSchedules([schedule])}`;
       print({ text, data: schedule });
-      if (!before && !suspend)
+      if ((!before || hasMoved) && !suspend)
         io.out('The first backup starts now. "agent backup list" shows it, and "agent status" reports any failure.\n');
     },
   };

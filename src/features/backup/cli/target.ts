@@ -40,7 +40,7 @@ export const targetFlags = defineFlags()
   .option("--timeout <time>", "timeout for each node and each repository operation (default: 6h)")
   .with(credentialFlags);
 
-type TargetOptions = OptionsOf<typeof targetFlags> & LocalNodeOptions;
+type TargetOptions = OptionsOf<typeof targetFlags> & LocalNodeOptions & { readonly suspend?: boolean | undefined };
 
 export interface ParsedTarget {
   /** A restic URL without a password, an absolute path, `nodes`, or `node:NODE:/DIRECTORY`. */
@@ -122,7 +122,16 @@ export async function prepareBackupTarget(
     options,
   );
   const location = url.startsWith("/") ? nodeBackupTarget(localNodeFor(url, options), url) : url;
-  await checkNodeName(client, repositoryHostOf(location)?.nodeName);
+  const hostName = repositoryHostOf(location)?.nodeName;
+  if (options.to !== undefined) await checkNodeName(client, hostName);
+  else if (
+    hostName &&
+    !options.suspend &&
+    !(await undefinedIfNotFound(client.get(resourceReferences.nodes, { name: hostName })))
+  )
+    throw new UsageError(
+      `the backups went to ${location}, but ${hostName} has left the cluster; choose another target with --to`,
+    );
   const before = known.find((each) => each.location === location);
   const name = before?.secretName ?? `backup-${createHash("sha256").update(location).digest("hex").slice(0, 10)}`;
   const copies =

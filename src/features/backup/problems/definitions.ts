@@ -72,6 +72,12 @@ export const backupProblemDefinitions = {
     remedy:
       'Join another node, or back up to another target with "agent backup create --to TARGET". Move a schedule there with "agent backup schedule --name NAME --to TARGET".',
   },
+  BackupHostRemoved: {
+    severity: "critical",
+    what: "The backups in {location} are out of reach, because {node} is no longer in the cluster.",
+    remedy:
+      'Back up to another target, as with "{command}". If you still have the directory, keep it: "agent backup restore --from DIRECTORY" can read it.',
+  },
   BackupCopyUnchecked: {
     severity: "warning",
     dependsOn: nodeDownCodes,

@@ -58,6 +58,11 @@ export const backupProblemsKorean: Readonly<Record<keyof typeof backupProblemDef
     remedy:
       '다른 노드를 추가하거나 "agent backup create --to TARGET"으로 다른 대상에 백업하세요. 일정은 "agent backup schedule --name NAME --to TARGET"으로 옮기세요.',
   },
+  BackupHostRemoved: {
+    what: "{node} 노드가 클러스터에 더 이상 없어서 {location}의 백업에 접근할 수 없습니다.",
+    remedy:
+      '"{command}" 명령처럼 다른 대상에 백업하세요. 디렉터리가 남아 있다면 보관하세요. "agent backup restore --from DIRECTORY" 명령으로 읽을 수 있습니다.',
+  },
   BackupCopyUnchecked: {
     what: "클러스터가 {location}의 백업이 아직 있는지 확인할 수 없습니다.",
     remedy:

@@ -22,13 +22,16 @@ import {
 import { describeEmptiedVolume, emptiedVolumesOf, mayBeEmpty } from "../api/emptied-volumes.ts";
 import type { Backup } from "../api/kinds/backup.ts";
 import type { BackupFinding } from "./definitions.ts";
+import { hasHostLeft, removedHostProblems } from "./removed-hosts.ts";
 import type { BackupState } from "./state.ts";
-import { type BackupTargetSummary, summarizeBackupTargets, backupSourcesOf } from "./summary.ts";
+import { type BackupTargetSummary, isReliedOn, summarizeBackupTargets, backupSourcesOf } from "./summary.ts";
 
 export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Iterable<BackupFinding> {
   const { backups = [], backupSchedules = [], restores = [] } = state;
   if (state.backups === undefined || state.backupSchedules === undefined) return;
-  const surveys = summarizeBackupTargets(state, nowMs);
+  const all = summarizeBackupTargets(state, nowMs);
+  const surveys = all.filter((each) => !hasHostLeft(each, state));
+  yield* removedHostProblems(state, all);
   yield* repositoryProblems(state);
   yield* emptiedVolumeProblems(state);
   for (const survey of surveys) {
@@ -108,7 +111,7 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
   for (const { metadata, spec, status } of backupSchedules) {
     const common = withDescribeCommand("BackupSchedule", metadata, "kubun.dev");
     if (status?.message) yield { code: "BackupScheduleInvalid", ...common, detail: status.message };
-    if (spec.suspend && metadata.annotations?.[suspendedByRestoreAnnotation])
+    if (spec.suspend && metadata.annotations?.[suspendedByRestoreAnnotation] && !hasHostLeft(spec.target, state))
       yield { code: "BackupScheduleSuspended", ...common };
   }
   for (const { metadata, spec, status } of restores.filter(hasUnacknowledgedWarnings)) {
@@ -130,8 +133,10 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
   }
 }
 
-function* repositoryProblems({ backups = [], damagedRepositories = [] }: BackupState): Iterable<BackupFinding> {
+function* repositoryProblems(state: BackupState): Iterable<BackupFinding> {
+  const { backups = [], damagedRepositories = [] } = state;
   for (const { metadata, spec } of damagedRepositories) {
+    if (hasHostLeft(spec.target, state)) continue;
     const { target, location, name: repository, error, incompleteSnapshots = [] } = spec;
     const { object } = withDescribeCommand("DamagedRepository", metadata, "kubun.dev");
     const common = {
@@ -168,22 +173,12 @@ function* inconclusiveVerificationProblems({ location, inconclusive }: BackupTar
   };
 }
 
-const hasHostLeft = ({ location }: { readonly location: string }, { nodes = [] }: BackupState): boolean =>
-  nodes.every(({ metadata }) => metadata.name !== repositoryHostOf(location)?.nodeName);
-
-/** Returns true if a schedule writes to the target, or no other target has a complete backup that is as recent. */
-function isReliedOn(target: BackupTargetSummary, all: readonly BackupTargetSummary[]): boolean {
-  const isAsRecent = ({ lastSuccessfulTime: time }: BackupTargetSummary) =>
-    time !== undefined && time >= (target.lastSuccessfulTime ?? "");
-  return target.isScheduled || !all.some((other) => other !== target && isAsRecent(other));
-}
-
 /** Reports lost copies and future dates once per location, and check failures once per backup target. */
 function* copyProblems({ location, lost, unchecked, datedInFuture }: BackupTargetSummary): Iterable<BackupFinding> {
   const objectOf = (backup: Backup) => withDescribeCommand("Backup", backup.metadata, "kubun.dev");
   if (lost[0] !== undefined) {
     const locations = [...new Set(lost.flatMap(({ status }) => status!.lostCopies!.map(({ location }) => location)))];
-    const flags = `--to ${location}${location === peerNodesBackupTarget ? "" : " --recreate"}`;
+    const flags = `--to ${shellQuoteIfNeeded(location)}${location === peerNodesBackupTarget ? "" : " --recreate"}`;
     yield {
       code: "BackupCopyLost",
       severity: isBackupLost(lost[0]) ? "critical" : "warning",
@@ -243,6 +238,9 @@ function* emptiedVolumeProblems(state: BackupState): Iterable<BackupFinding> {
     if (mayBeEmpty(saved, state.backupRules ?? [])) continue;
 
     const parameters = describeEmptiedVolume(each);
+    // A host path stays a source for as long as its rule exists.
+    if (source.type === "HostPath" && state.nodes!.every(({ metadata }) => metadata.name !== source.nodeName))
+      parameters.command += " --node NODE";
     yield {
       code: "BackupVolumeEmptied",
       object: objectOfSource(source),
@@ -266,6 +264,7 @@ export function* backupPasswordProblems(state: BackupState, context: RuleContext
   const present = new Set(secrets.map(keyOf));
   const usable = backups.filter(({ spec, status }) => !spec.discard && status?.phase !== "Failed");
   for (const { metadata, spec } of [...usable, ...backupSchedules]) {
+    if (hasHostLeft(spec.target, state)) continue;
     const { location, secretName: secret } = spec.target;
     // The lists are read at different times, so a new backup's Secret may not be listed yet.
     if (present.has(`${backupSecretNamespace}/${secret}`) || !context.isOverdue(metadata.creationTimestamp)) continue;

@@ -88,3 +88,10 @@ export function backupSourcesOf(state: BackupState): readonly BackupSource[] {
   const nodeNames = nodes.map(({ metadata }) => metadata.name);
   return withoutSpecialFiles(findBackupSources({ volumes, claims, pods, rules, nodeNames }), backups);
 }
+
+/** Returns true if a schedule writes to the target, or no other target has a complete backup that is as recent. */
+export function isReliedOn(target: BackupTargetSummary, all: readonly BackupTargetSummary[]): boolean {
+  const isAsRecent = ({ lastSuccessfulTime: time }: BackupTargetSummary) =>
+    time !== undefined && time >= (target.lastSuccessfulTime ?? "");
+  return target.isScheduled || !all.some((other) => other !== target && isAsRecent(other));
+}
