@@ -366,6 +366,18 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   },
   BackupCopyUnchecked: backupsOf(backup({ ...verified, uncheckedRepositories: [{ ...copy, error: "refused" }] })),
   BackupDatedInFuture: backupsOf(backup(verified, {}, -3_600)),
+  VolumesWithoutCopy: {
+    ...unsaved({}),
+    backups: [],
+    namespaces: [],
+    pods: [
+      pod("a", running, {
+        ready: true,
+        metadata: { creationTimestamp: ago(86_400) },
+        spec: { ...withApp({ volumeMounts: [{ name: "v" }] }), volumes: [{ name: "v", hostPath: { path: "/srv" } }] },
+      }),
+    ],
+  },
   VolumeNotInBackup: unsaved({ nfs: { server: "nas", path: "/" } }),
   BackupVolumeEmptied: {
     ...unsaved({ nfs: { server: "nas", path: "/" } }),

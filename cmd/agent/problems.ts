@@ -69,6 +69,7 @@ const rules: readonly ProblemRule<ClusterState, ProblemCode>[] = [
   backup.backupPasswordProblems,
   backup.backupProblems,
   backup.missingVolumeBackupProblems,
+  volumes.uncopiedVolumeProblems,
   alerts.alertReceiverProblems,
   health.imageProblems,
   health.apiServiceProblems,

@@ -20,6 +20,8 @@ export const clusterRepository = "_cluster";
 export const backupSecretNamespace = "kube-system";
 /** Velero's label for excluding a PersistentVolumeClaim from backups. */
 export const excludeFromBackupLabel = "velero.io/exclude-from-backup";
+/** On the namespace kube-system: the administrator wants no scheduled backups, and no reminder of them. */
+export const backupsDeclinedAnnotation = "kubun.dev/backups-declined";
 /** Marks the schedules and workloads that a restore suspended, because their originals may still be running. */
 export const suspendedByRestoreAnnotation = "kubun.dev/suspended-by-restore";
 /** Marks the Backups that a restored cluster inherited. The value is the name of the restored backup. */

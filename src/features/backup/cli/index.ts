@@ -6,6 +6,7 @@ export const backupCommands = (node: NodeComposition): readonly CommandEntry[] =
   defineCommand("backup", "back up and restore the cluster with restic").subcommands([
     { name: "create", load: async () => (await import("./create.ts")).backupCreateCommand },
     { name: "schedule", load: async () => (await import("./schedule.ts")).backupScheduleCommand },
+    { name: "decline", load: async () => (await import("./decline.ts")).backupDeclineCommand },
     { name: "list", load: async () => (await import("./list.ts")).backupListCommand },
     { name: "verify", load: async () => (await import("./verify.ts")).backupVerifyCommand },
     { name: "restore", load: async () => (await import("./restore.ts")).backupRestoreCommand(node) },

@@ -107,6 +107,12 @@ export const backupProblemDefinitions = {
     what: "The schedule {name} was suspended when the cluster was restored, and creates no backups.",
     remedy: 'If this is not a restore drill and the old cluster is gone, run "agent backup schedule --name {name}".',
   },
+  VolumesWithoutCopy: {
+    severity: "warning",
+    what: "Volumes that have been in use for over a day have no copy, and no backups are scheduled. Affected volumes: {count}.",
+    remedy:
+      'To back up now and every night, run "{command}". To do without, run "agent volume exclude VOLUME" for one volume, or "agent backup decline" for the cluster.',
+  },
   VolumeNotInBackup: {
     severity: "warning",
     what: "{source} is not backed up, although pods can write to it.",

@@ -86,6 +86,11 @@ export const backupProblemsKorean: Readonly<Record<keyof typeof backupProblemDef
     what: "클러스터가 복원되어 {name} 일정이 백업을 만들지 않습니다.",
     remedy: '연습이 아니고 이전 클러스터가 없어졌다면 "agent backup schedule --name {name}" 명령을 실행하세요.',
   },
+  VolumesWithoutCopy: {
+    what: "하루 넘게 사용 중인 볼륨에 사본이 없고, 백업 일정도 없습니다. 해당 볼륨: {count}개.",
+    remedy:
+      '지금 한 번, 그리고 매일 밤 백업하려면 "{command}" 명령을 실행하세요. 백업이 필요 없다면 볼륨 하나에는 "agent volume exclude VOLUME" 명령을, 클러스터 전체에는 "agent backup decline" 명령을 실행하세요.',
+  },
   VolumeNotInBackup: {
     what: "파드가 쓸 수 있는 {source} 볼륨이 백업에 포함되지 않습니다.",
     remedy: '백업하려면 "agent volume include {source}", 제외하려면 "agent volume exclude {source}" 명령을 실행하세요.',
