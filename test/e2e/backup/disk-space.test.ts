@@ -1,6 +1,6 @@
 /** A backup of a half-full node evicts no pod. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { mkdtempSync, readdirSync, rmSync, statfsSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, statfsSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { mustRun } from "#scripts/run.ts";
@@ -65,5 +65,26 @@ describe.skipIf(cannotRun(skipReason))("a backup that does not fit above the evi
     const changedMs = () => Math.max(...["", ...readdirSync(path)].map((name) => statSync(join(path, name)).ctimeMs));
     await eventually("the volume is at rest", async () => Date.now() - changedMs() > 11_000, waitMs, 500);
     await expectRefusal(join(cluster.dataDirectory, "target"), "the repository m1 .* has too little free space");
+  });
+
+  test("names a host path that cannot fit, and writes none of it", async () => {
+    const media = join(outside, "media");
+    mkdirSync(media);
+    await mustRun(["fallocate", "-l", "1G", join(media, "film")]);
+    await agent("volume", "exclude", claim);
+    await agent("volume", "include", `m1:${media}`);
+    const to = `node:m1:${join(cluster.dataDirectory, "second")}`;
+    // The aborted backup's packs take the disk to the threshold.
+    rmSync(join(cluster.dataDirectory, "target"), { recursive: true });
+    const backUp = () => cluster.cli(["backup", "create", "--to", to, "--password-file", join(outside, "key")]);
+    expect(await backUp()).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(`m1:${media} was not saved: it needs up to 1.07 GB, but ${to} has room for`),
+    });
+    expect(readdirSync(join(cluster.dataDirectory, "second"))).toEqual(["_cluster"]);
+
+    // Zeros take no room in a repository.
+    await agent("volume", "include", `m1:${media}`, "--ignore-size");
+    expect(await backUp()).toMatchObject({ code: 0 });
   });
 });

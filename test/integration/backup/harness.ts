@@ -107,6 +107,12 @@ export class BackupCluster implements AsyncDisposable {
     },
     files: this.files,
   });
+  /** What a kubelet measures, by the keys of `files`. */
+  readonly sizes = new Map<string, number>();
+  /** The room on the repository hosts, by node. */
+  readonly freeBytes = new Map<string, number>();
+  /** The room on each node for the temporary copies of one job. */
+  copyBytesMax = Infinity;
   refuses: Fault = () => false;
   /** The requests that `refuses` has failed, as `NODE ROUTE`. */
   readonly refused: string[] = [];
@@ -336,6 +342,8 @@ export class BackupCluster implements AsyncDisposable {
       restore: this.#fill,
       "keep-damaged": async () => true,
       inspect: this.#inspect,
+      measure: async (node, job: Pick<VolumeBackupJob, "volumes">) =>
+        job.volumes.map((each) => this.#sizeOf(node, each)),
       "restore-host-path": this.#fillHostPath,
     };
     const work = jobs[route]!.call(this, nodeName, body as never, request.signal);
@@ -354,7 +362,15 @@ export class BackupCluster implements AsyncDisposable {
   #list(nodeName: string, { directory, name }: RepositoryGrant) {
     const location = nodeBackupTarget(nodeName, directory);
     const repository = this.restic.repositories.get(`${location} ${name}`);
-    return { snapshotIds: repository?.snapshots.map(({ id }) => id) ?? [], dataFileCount: repository?.dataFileCount };
+    return {
+      snapshotIds: repository?.snapshots.map(({ id }) => id) ?? [],
+      dataFileCount: repository?.dataFileCount,
+      freeBytes: this.freeBytes.get(nodeName),
+    };
+  }
+
+  #sizeOf(nodeName: string, volume: VolumeToBackUp): number {
+    return this.sizes.get(fileKeyOf(nodeName, volume)) ?? 0;
   }
 
   async #save(
@@ -362,9 +378,10 @@ export class BackupCluster implements AsyncDisposable {
     { volumes: wanted, repositories }: VolumeBackupJob,
     signal: AbortSignal,
   ): Promise<object> {
-    const saveCopies = ({ directory, hostPath, mount, tags }: VolumeToBackUp) => {
-      const other = hostPath?.path ?? (mount && `${mount.podUid}/${mount.volumeName}`);
-      const path = other === undefined ? `${nodeName}/${directory}` : `${nodeName}:${other}`;
+    if (wanted.reduce((sum, each) => sum + this.#sizeOf(nodeName, each), 0) > this.copyBytesMax)
+      throw new Error("the disk has too little free space for a copy of the volume");
+    const saveCopies = (volume: VolumeToBackUp) => {
+      const [path, { tags }] = [fileKeyOf(nodeName, volume), volume];
       const saveTo = (repository: Repository) =>
         this.restic.open(repository, signal).saveDirectory(path, { host: nodeName, tags }).catch(failureOf);
       return Promise.all(repositories.map(saveTo));
@@ -401,6 +418,11 @@ export class BackupCluster implements AsyncDisposable {
     if (grant === undefined) return { key: `${location} ${name}`, access: "full" as const };
     return { key: `${nodeBackupTarget(grant.nodeName, grant.directory)} ${grant.name}`, access: grant.access };
   }
+}
+
+function fileKeyOf(nodeName: string, { directory, hostPath, mount }: VolumeToBackUp): string {
+  const other = hostPath?.path ?? (mount && `${mount.podUid}/${mount.volumeName}`);
+  return other === undefined ? `${nodeName}/${directory}` : `${nodeName}:${other}`;
 }
 
 export const testBackupTarget = (location: string) => ({ location, secretName: "backup" });

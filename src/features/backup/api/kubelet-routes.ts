@@ -26,6 +26,11 @@ export const backupJobRoutes = {
   restore: post("/backups/restore", opaqueObject<VolumeRestoreJob>(), volumeRestoreOutcomeSchema),
   hasVolume: post("/backups/has-volume", v.object({ directory: v.string() }), v.boolean()),
   inspect: post("/backups/inspect", opaqueObject<PathQuery>(), v.array(opaqueObject<PathInspection>())),
+  measure: post(
+    "/backups/measure",
+    opaqueObject<Pick<VolumeBackupJob, "volumes">>(),
+    v.array(v.pipe(v.number(), v.safeInteger())),
+  ),
   restoreHostPath: post("/backups/restore-host-path", opaqueObject<HostPathRestoreJob>(), hostPathRestoreOutcomeSchema),
   keepDamaged: post("/backups/keep-damaged", opaqueObject<KeepDamagedFilesJob>(), v.unknown()),
 };

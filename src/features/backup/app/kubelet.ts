@@ -4,7 +4,7 @@ import { agentCommand } from "#app/config/index.ts";
 import { diskReservesOf } from "#app/config/io.ts";
 import type { KubeletEnvironment } from "#app/subprocesses/kubelet/index.ts";
 import { backupExtension } from "../node/index.ts";
-import { createRestic, keepDamagedFiles, listRepository, serveRepository } from "../restic/io.ts";
+import { createRestic, keepDamagedFiles, listRepository, repositoryFreeBytes, serveRepository } from "../restic/io.ts";
 import { readPendingHostPaths } from "./pending-restore.ts";
 
 export function backupKubeletExtension({ config, paths, nodeAuthorities, reachNode }: KubeletEnvironment) {
@@ -14,7 +14,10 @@ export function backupKubeletExtension({ config, paths, nodeAuthorities, reachNo
     restic: createRestic({ directory, agentCommand: agentCommand(), nodeAuthorities, reachNode, diskReserves }),
     serve: (request, path, repository) =>
       serveRepository(request, path, { ...repository, diskReserves: diskReserves() }),
-    list: listRepository,
+    list: async (path) => ({
+      ...(await listRepository(path)),
+      freeBytes: await repositoryFreeBytes(path, diskReserves()),
+    }),
     keepDamaged: keepDamagedFiles,
     repositoriesDir: paths.keptBackups,
     pendingHostPaths: () => readPendingHostPaths(paths.pendingRestore),

@@ -3,8 +3,9 @@ import type { KubeletExtension } from "#node/kubelet/public.ts";
 import type { KeepDamagedFiles, ListRepository, Restic, ServeRepository } from "../restic/index.ts";
 import { HostPathRestores, rejectWhileRestoring } from "./host-path-restores.ts";
 import { HostedRepositories } from "./hosted-repositories.ts";
-import { serveBackups } from "./routes.ts";
+import { type NodeBackups, serveBackups } from "./routes.ts";
 import { VolumeBackups } from "./volume-backups.ts";
+import { measureVolumes } from "./volume-sizes.ts";
 import { PointInTimeVolumeCopies } from "./point-in-time-volume-copies.ts";
 
 export interface BackupExtensionOptions {
@@ -24,8 +25,9 @@ export function backupExtension(options: BackupExtensionOptions): KubeletExtensi
     routes(kubelet, router) {
       const { host, directory: kubeletDir, paths } = kubelet;
       const { clock } = kubelet.world;
-      const backups = {
+      const backups: NodeBackups = {
         serve,
+        measure: (volumes, signal) => measureVolumes(kubelet, volumes, signal),
         probe: (directory = repositoriesDir) => host.storage.findBrokenMounts([directory]),
         kept: new HostedRepositories({ clock, list, keepDamaged, directory: repositoriesDir }),
         hostPaths: new HostPathRestores({ host, paths, restic, kubeletDir }),

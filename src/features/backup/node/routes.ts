@@ -5,7 +5,7 @@ import type { KubeletRoute } from "#api/kubelet/index.ts";
 import { type Clock, streamFromChunks, raceTimeout } from "#lib/base/index.ts";
 import type { Infer, Schema } from "#lib/base/schema/index.ts";
 import { type KubeletRouter, RequestError } from "#node/kubelet/public.ts";
-import type { BackupJobReport } from "../api/backups.ts";
+import type { BackupJobReport, VolumeToBackUp } from "../api/backups.ts";
 import { backupJobRoutes, repositoryHostRoutes } from "../api/kubelet-routes.ts";
 import type { ServeRepository } from "../restic/index.ts";
 import type { HostPathRestores } from "./host-path-restores.ts";
@@ -15,6 +15,7 @@ import { type BackupJobControl, backupJobFailureOf, type VolumeBackups } from ".
 export interface NodeBackups {
   readonly volumes: VolumeBackups;
   readonly hostPaths: HostPathRestores;
+  readonly measure: (volumes: readonly VolumeToBackUp[], signal: AbortSignal) => Promise<number[]>;
   readonly kept: HostedRepositories;
   readonly serve: ServeRepository;
   /** Rejects if a backup directory is on a mount that hangs. Serving it would block the whole kubelet. */
@@ -26,7 +27,7 @@ const reportMs = 2_000;
 
 export function serveBackups(
   clock: Clock,
-  { volumes, hostPaths, kept, serve, probe }: NodeBackups,
+  { volumes, hostPaths, measure, kept, serve, probe }: NodeBackups,
   router: KubeletRouter,
 ): void {
   const serveJob = <Job extends object, Result>(
@@ -38,6 +39,7 @@ export function serveBackups(
   serveJob(backupJobRoutes.restore, (job, control) => volumes.restore(job, control).then((lost) => lost ?? true));
   serveJob(backupJobRoutes.hasVolume, ({ directory }) => volumes.has(directory));
   serveJob(backupJobRoutes.inspect, (query, { signal }) => hostPaths.inspect(query, signal));
+  serveJob(backupJobRoutes.measure, (job, { signal }) => measure(job.volumes, signal));
   serveJob(backupJobRoutes.restoreHostPath, (job, { signal }) => hostPaths.restore(job, signal));
   serveJob(backupJobRoutes.keepDamaged, async (job) => {
     await probe(job.directory);

@@ -1,10 +1,10 @@
 /** Serves a directory over version 2 of restic's REST backend protocol. restic can also open the directory directly. */
 import { createHash, randomUUID } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { link, open, readdir, rm, stat } from "node:fs/promises";
+import { link, open, readdir, rm, stat, statfs } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { Semaphore } from "#lib/base/index.ts";
-import { findDiskShortage, makeDirectory, replaceFile, syncDirectory } from "#lib/base/io.ts";
+import { type DiskReserve, Semaphore } from "#lib/base/index.ts";
+import { findDiskShortage, makeDirectory, replaceFile, reservesOn, syncDirectory } from "#lib/base/io.ts";
 import { pathsOnRemoteFileSystems } from "#lib/linux/io.ts";
 import { matchesItsName } from "./cache.ts";
 import type { KeepDamagedFiles, ListRepository, RepositoryAccess, ServedRepository, ServeRepository } from "./types.ts";
@@ -49,6 +49,19 @@ export const listRepository: ListRepository = (directory) =>
     const dataFileCount = (await filesOf("data")).length + (await filesOf("index")).length;
     return { snapshotIds: await filesOf("snapshots"), dataFileCount };
   });
+
+/** Returns what a repository, which need not exist, can grow by before pods are evicted, or undefined if that is unknown. */
+export async function repositoryFreeBytes(
+  directory: string,
+  reserves: readonly DiskReserve[],
+): Promise<number | undefined> {
+  const disk = await inTurn(directory, () => statfs(directory)).catch(() => undefined);
+  if (disk === undefined) return directory === "/" ? undefined : repositoryFreeBytes(dirname(directory), reserves);
+  // Some FUSE file systems report no size.
+  if (disk.blocks === 0) return undefined;
+  const reservedBytes = Math.max(0, ...reservesOn(disk, reserves).map(({ bytes }) => bytes));
+  return Math.max(0, disk.bavail * disk.bsize - reservedBytes);
+}
 
 export const keepDamagedFiles: KeepDamagedFiles = (directory, files, action) =>
   inTurn(directory, async () => {

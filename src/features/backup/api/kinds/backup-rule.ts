@@ -8,6 +8,7 @@ export interface BackupRule extends LiveObject {
     readonly source: string;
     readonly action: "Include" | "Exclude";
     readonly allowEmpty?: boolean;
+    readonly ignoreSize?: boolean;
     /** Namespace of the Compose project, if `agent compose` created the rule for a bind mount. */
     readonly project?: string;
   };
@@ -31,6 +32,7 @@ export const { reference: backupRules, definition: backupRuleDefinition } = defi
       },
       action: { ...describedStringProperty("Include or Exclude."), enum: ["Include", "Exclude"] },
       allowEmpty: { type: "boolean", description: "Do not warn when the volume becomes empty." },
+      ignoreSize: { type: "boolean", description: "Save a host path even if it seems too large for the target." },
       project: describedStringProperty("The namespace of the Compose project that mounts the path."),
     },
     ["source", "action"],

@@ -8,6 +8,7 @@ export const volumeIncludeCommand = defineCommand(
     "nfs://SERVER/PATH.",
 )
   .option("--allow-empty", "do not warn when the volume becomes empty, as a spool or a cache does")
+  .option("--ignore-size", "save a host path even if it seems too large for the target")
   .outputs("table", "json", "yaml")
   .connected()
   .examples("agent volume include shop/uploads", "agent volume include m1:/srv/media")

@@ -30,7 +30,11 @@ export async function setBackupRule(
   io: Io,
   action: BackupRule["spec"]["action"],
   argument: string,
-  options: ConnectionOptions & { readonly output?: string; readonly allowEmpty?: boolean },
+  options: ConnectionOptions & {
+    readonly output?: string;
+    readonly allowEmpty?: boolean;
+    readonly ignoreSize?: boolean;
+  },
 ): Promise<void> {
   const { client, namespace } = await openSession(io, options);
   const id = backupSourceIdOf(argument, namespace, options);
@@ -49,13 +53,20 @@ export async function setBackupRule(
       await client.patch(claims, { namespace: claimNamespace, name }, patch, merge);
     }
   }
-  const wanted = newBackupRule({ source: id, action, ...(options.allowEmpty && { allowEmpty: true }) });
-  const spec = { allowEmpty: null, ...wanted.spec };
+  const { allowEmpty, ignoreSize } = options;
+  const wanted = newBackupRule({
+    source: id,
+    action,
+    ...(allowEmpty && { allowEmpty }),
+    ...(ignoreSize && { ignoreSize }),
+  });
+  // Each flag is the remedy for one problem, and must not bring back the other.
+  const spec = allowEmpty || ignoreSize ? wanted.spec : { allowEmpty: null, ignoreSize: null, ...wanted.spec };
   const rule =
     (await ignoreAlreadyExists(client.create(backupRules, wanted))) ??
     (await client.patch(backupRules, { name: wanted.metadata.name }, { spec }, merge));
   if (isDataFormat(options.output)) return io.out(formatData(rule, options.output));
-  if (options.allowEmpty) return io.out(`${id} is included in backups, and may be empty.\n`);
+  if (allowEmpty) return io.out(`${id} is included in backups, and may be empty.\n`);
   io.out(
     action === "Include"
       ? `${id} is included from the next backup on. To back up now, run "agent backup create".\n`

@@ -36,7 +36,7 @@ import {
 } from "../../api/backups.ts";
 import { markEmptiedVolumes } from "../../api/emptied-volumes.ts";
 import { passwordGenerationOf } from "../../api/generations.ts";
-import { backupRules } from "../../api/kinds/backup-rule.ts";
+import { type BackupRule, backupRules } from "../../api/kinds/backup-rule.ts";
 import {
   type Backup,
   backupLimitDefaults,
@@ -66,6 +66,7 @@ import { patchBackupStatus, requestVerification, uidTagOf } from "../status.ts";
 import { UnreachableNodes } from "../unreachable-nodes.ts";
 import { exportObjects } from "./export-objects.ts";
 import { inspectPaths } from "./inspect-paths.ts";
+import { measureLocations, measureSources } from "./measurements.ts";
 import {
   copiedRepositories,
   describeSourceBackupFailure,
@@ -83,6 +84,7 @@ import {
   volumeToBackUp,
 } from "./plan.ts";
 import { RepositoryHealth, reviewDamagedRepositories, startOverRemedy } from "./repository-health.ts";
+import { findMisfits, type Misfit } from "./room.ts";
 
 const nodeConcurrency = 8;
 /** How long to wait for the other parts before saving the store early. */
@@ -94,6 +96,8 @@ const errorLengthMax = 1_000;
 
 /** Returns the namespace of the first claim, pod or image that a source ID or an error names. */
 const namespaceIn = (text: string): string | undefined => /(?:^| |\/ns\/)([a-z0-9-]+)\//.exec(text)?.[1];
+
+const isHostPath = ({ type }: BackupSource): boolean => type === "HostPath";
 
 export class BackupRun {
   readonly #context: BackupContext;
@@ -166,7 +170,7 @@ export class BackupRun {
     if (passwordGeneration !== passwordGenerationOf(this.#backup))
       await patchBackupStatus(client, this.#backup, { passwordGeneration });
     const begun = { ...running, ...(passwordGeneration && { passwordGeneration }) };
-    const { plan, images } = await this.#plan();
+    const { plan, images, rules } = await this.#plan();
     if (plan.cluster.length === 0) {
       throw new Error('no other node is ready to store the backup; specify a target with "--to"');
     }
@@ -199,11 +203,16 @@ export class BackupRun {
     const saveImages = async () => {
       parts.images = await saveStream(snapshotContents.images, readImages);
     };
+    const misfits = this.#findMisfits(plan.nodes, rules);
+    const saveNode = async (node: NodeBackupPlan): Promise<void> => {
+      const own = node.sources.some(isHostPath) ? await misfits : [];
+      await turns.run(() => this.#saveNode(repositories, node, own));
+    };
     const saving = Promise.all([
       saveObjects(),
       this.#listSkipped(plan.skipped),
       references.length === 0 ? undefined : saveImages(),
-      ...plan.nodes.map((node) => turns.run(() => this.#saveNode(repositories, node))),
+      ...plan.nodes.map(saveNode),
     ]);
     if ((await raceTimeout(world.clock, earlyStateMs, { result: saving, late: undefined })) === undefined) {
       const status = { ...parts, ...this.#outcome(["the store was saved before the other parts were complete"]) };
@@ -360,6 +369,7 @@ export class BackupRun {
       earlier: this.#earlier,
     };
     return {
+      rules: rules.items,
       plan: planBackup({ ...input, target: this.#backup.spec.target, leader: engine.nodeName, awaited }),
       images: planImageBackup(images.items, { nodes, architecture: engine.images?.architecture }),
     };
@@ -499,9 +509,20 @@ export class BackupRun {
     });
   }
 
-  /** Returns the source groups that the node can back up, and which of their sources are single files. */
-  async #findGroups({ sources }: NodeBackupPlan) {
-    const inspections = await this.#inspect(sources.filter(({ type }) => type === "HostPath"));
+  /** Never rejects. */
+  async #findMisfits(nodes: readonly NodeBackupPlan[], rules: readonly BackupRule[]): Promise<readonly Misfit[]> {
+    const withPaths = nodes.filter(({ sources }) => sources.some(isHostPath));
+    const locations = withPaths.flatMap(({ repositories }) => repositories.map(({ location }) => location));
+    const freeBytes = await measureLocations(this.#context, new Set(locations));
+    const writers = nodes.filter(({ repositories }) => repositories.some(({ location }) => freeBytes.has(location)));
+    const measured = await Promise.all(writers.map((node) => measureSources(this.#context, node)));
+    const sizes = new Map(measured.flatMap((each) => [...each]));
+    return [...findMisfits({ nodes, sizes, freeBytes, rules, earlier: this.#earlier })];
+  }
+
+  /** Returns the sources that the node can back up, and which of them are single files. */
+  async #findSavable({ sources }: NodeBackupPlan) {
+    const inspections = await this.#inspect(sources.filter(isHostPath));
     const isSavable = (source: BackupSource): boolean => {
       const inspection = inspections.get(source);
       if (inspection === undefined || inspection.type === "Directory" || inspection.type === "File") return true;
@@ -515,13 +536,20 @@ export class BackupRun {
       return false;
     };
     const files = new Set(sources.filter((source) => inspections.get(source)?.type === "File"));
-    return { groups: groupBackupSources(sources.filter(isSavable), (source) => files.has(source)), files };
+    return { savable: sources.filter(isSavable), files };
   }
 
   /** Never rejects. */
-  async #saveNode(repositories: BackupRepositories, plan: NodeBackupPlan): Promise<void> {
+  async #saveNode(repositories: BackupRepositories, plan: NodeBackupPlan, misfits: readonly Misfit[]): Promise<void> {
     const { nodeName, isServer } = plan;
-    const { groups, files } = await this.#findGroups(plan);
+    const { savable, files } = await this.#findSavable(plan);
+    const misfitsOf = (source: BackupSource) => misfits.filter((each) => each.source === source);
+    for (const { error } of savable.flatMap(misfitsOf)) this.#errors.add(error);
+    // A path that fits on only some of the hosts is saved there on its own.
+    const groups = groupBackupSources(
+      savable.filter((source) => misfitsOf(source).length < plan.repositories.length),
+      (source) => files.has(source) || misfitsOf(source).length > 0,
+    );
     if (groups.length === 0) return;
     const granted = await this.#grantToNode(repositories, plan);
     const { target } = this.#backup.spec;
@@ -529,24 +557,45 @@ export class BackupRun {
     const budgetMs = (target.hookBudgetSeconds ?? backupLimitDefaults.hookBudgetSeconds) * 1000;
     const hookMsByNamespace = new Map<string, number>();
     const ownerOf = ({ sources }: BackupSourceGroup) => namespaceIn(sources[0]!.id) ?? "";
-    for (const group of fairOrder(groups, ownerOf)) {
+    const queue = [...fairOrder(groups, ownerOf)];
+    for (const group of queue) {
       using context = deadlines.start(ownerOf(group));
       const namespace = group.pods[0]?.metadata.namespace ?? "";
       const usedMs = hookMsByNamespace.get(namespace) ?? 0;
       const hookBudgetMs = Math.max(0, budgetMs - usedMs);
       const startMs = context.world.clock.monotonicMs();
       const titles = group.sources.map(({ id }) => id).join(" and ");
-      const onNode = { nodeName, isServer, group, files, granted };
+      const full = misfitsOf(group.sources[0]!).map(({ location }) => location);
+      const onNode = {
+        nodeName,
+        isServer,
+        group,
+        files,
+        granted: granted.filter(({ location }) => !full.includes(location)),
+      };
       try {
         const outcome = await this.#saveGroup(context, onNode, { titles, hookBudgetMs, onStart: context.markStarted });
         hookMsByNamespace.set(namespace, usedMs + (outcome.hookMs ?? 0));
       } catch (error) {
         // A failed job does not report how long its hooks took, so charge its whole duration to the budget.
         hookMsByNamespace.set(namespace, usedMs + context.world.clock.monotonicMs() - startMs);
-        if (!(await this.#isDeleted(group))) this.#errors.add(`${titles} was not saved: ${errorMessage(error)}`);
+        const culprit = await this.#findUncopiablePath(onNode, error);
+        if (culprit !== undefined) {
+          this.#errors.add(describeSourceBackupFailure(culprit, errorMessage(error)));
+          queue.push(...groupBackupSources(group.sources.filter((source) => source !== culprit)));
+        } else if (!(await this.#isDeleted(group))) this.#errors.add(`${titles} was not saved: ${errorMessage(error)}`);
       }
       this.#progress.delete(titles);
     }
+  }
+
+  /** Returns the group's largest host path, if the node had no room for the group's temporary copy. */
+  async #findUncopiablePath({ nodeName, group }: GroupOnNode, error: unknown): Promise<BackupSource | undefined> {
+    const sources = group.sources.filter(isHostPath);
+    if (!errorMessage(error).includes("too little free space")) return undefined;
+    if (sources.length < 2) return sources[0];
+    const sizes = await measureSources(this.#context, { nodeName, sources });
+    return sources.toSorted((a, b) => (sizes.get(b) ?? 0) - (sizes.get(a) ?? 0))[0];
   }
 
   /**

@@ -139,14 +139,14 @@ const isAvailable = (node: Node, { awaited }: BackupInput): boolean =>
   awaited?.has(node.metadata.name) === true || isNodeReady(node);
 
 /**
- * Groups the sources on one node. Single files and externally mounted volumes each get their own group: they are copied
- * differently, or can fail for reasons that must not affect the pod's other volumes.
+ * Groups the sources on one node. Externally mounted volumes and those that are `isAlone`, such as single files, each
+ * get their own group: they are copied differently, or can fail for reasons that must not affect the pod's other volumes.
  */
 export function groupBackupSources(
   sources: readonly BackupSource[],
-  isFile: (source: BackupSource) => boolean = () => false,
+  isAlone: (source: BackupSource) => boolean = () => false,
 ): readonly BackupSourceGroup[] {
-  const needsOwnGroup = (source: BackupSource) => source.type === "Mounted" || isFile(source);
+  const needsOwnGroup = (source: BackupSource) => source.type === "Mounted" || isAlone(source);
   const sourcesByPod = new Map<Pod, BackupSource[]>();
   for (const source of sources.filter((each) => !needsOwnGroup(each)))
     for (const pod of source.pods) sourcesByPod.getOrInsert(pod, []).push(source);

@@ -135,7 +135,37 @@ test("a colleague's edit replaces a directory from the node's checkout, and crea
   const web = { volumes: ["./init:/i:ro", "./data:/d"] };
   const edited = convert(web, { ...after(convert(web, onNode)), texts: { "init/1.sql": "new" } });
   expect(podOf(edited).volumes).toMatchObject([{ secret: {} }, { hostPath: { path: "/srv/shop/data" } }]);
-  expect(edited.services.get("web")).toMatchObject({ projectPaths: [] });
+  expect(edited.services.get("web")).toMatchObject({ savedPaths: [] });
+});
+
+const savedPathsOf = ({ services }: ConvertedProject) => services.get("web")!.savedPaths;
+
+test.each<[string, Caller, string[], object?]>([
+  ["/srv/media/:/d", onNode, ["m1:/srv/media"]],
+  ["../media:/d", onNode, ["m1:/srv/media"]],
+  ["/srv/media:/d", { nodes: nodes.slice(1) }, ["m2:/srv/media"]],
+  ["/srv/media:/d", {}, ["m2:/srv/media"], { "x-kubun": { node: "m2" } }],
+  ["/srv/media:/d:ro", onNode, []],
+  ["../media:/d:ro", onNode, []],
+  ...["/", "/proc", "/etc/localtime", "/run/app.sock", "/srv/app.sock", "/dev/dri", "/var/log"].map(
+    (path): [string, Caller, string[]] => [`${path}:/d`, onNode, []],
+  ),
+])("the new bind mount %s is backed up if it is writable data", (...[volume, caller, paths, more]) => {
+  expect(savedPathsOf(convert({ volumes: [volume], ...more }, caller))).toEqual(paths);
+});
+
+test("a path outside the project that is already deployed stays undecided", () => {
+  const before = after(convert({ volumes: ["/srv/old:/a", "../older:/b", "/srv/read:/c:ro", "./data:/d"] }, onNode));
+  const volumes = ["/srv/old:/a", "../older:/b", "/srv/read:/c", "./data:/d", "/srv/new:/e"];
+  expect(savedPathsOf(convert({ volumes }, { ...onNode, ...before })).toSorted()).toEqual(
+    ["/srv/new", "/srv/read", "/srv/shop/data"].map((path) => `m1:${path}`),
+  );
+});
+
+test("a node that only a deployed workload names gets no path into backups, because a tenant can edit that", () => {
+  const forged = after(convert({ volumes: ["/srv/media:/d:ro"], "x-kubun": { node: "m2" } }));
+  for (const caller of [{}, onNode])
+    expect(savedPathsOf(convert({ volumes: ["/srv/media:/d"] }, { ...caller, ...forged }))).toEqual([]);
 });
 
 test.each<[string, string, Caller]>([

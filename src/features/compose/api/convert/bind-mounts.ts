@@ -9,6 +9,7 @@
  */
 import { posix } from "node:path";
 import * as v from "valibot";
+import { hostMountsOf, normalizeHostPath } from "#api/index.ts";
 import type { VolumeMount } from "#api/types/core.v1.ts";
 import { getKey, lookupTable } from "#lib/base/index.ts";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
@@ -59,7 +60,7 @@ export function bindOf(
     return hostPathOf(
       context,
       source,
-      { mount, isOfProject: node !== undefined && isWithinDirectory(source, directory) },
+      { mount, isBackedUp: node !== undefined && isWithinDirectory(source, directory) },
       path,
     );
   return relativeBindOf(context, { source, mount, at: path }, node);
@@ -89,10 +90,8 @@ function relativeBindOf(
   const contentHash = copy && shortHash(copy.source);
   if (localNode !== undefined) {
     if (copy && isFile && isOfProject && !isPrivateFile(context, source)) return copy;
-    return {
-      ...checkoutMountOf(bind, localNode, { directory: pathOnNode(directory), path, contentHash }),
-      isOfProject,
-    };
+    const converted = checkoutMountOf(bind, localNode, { directory: pathOnNode(directory), path, contentHash });
+    return { ...converted, isBackedUp: isOfProject || isNewWritablePath(context, converted, localNode) };
   }
   const kept = keptCheckoutMountOf(context, bind, { path, isData, contentHash });
   if (kept ?? copy) return kept ?? copy;
@@ -159,7 +158,7 @@ export function hostCheckoutOf(mounts: readonly ConvertedMount[]): HostCheckout 
   return all[0] && { node: all[0].node, directory: all[0].directory, contentHashes };
 }
 
-/** The directory comes from the cluster, so the mount is never `isOfProject`: it must not create a backup rule. */
+/** The directory comes from the cluster, so the mount is never `isBackedUp`: it must not create a backup rule. */
 function keptCheckoutMountOf(
   context: ServiceContext,
   bind: Bind,
@@ -198,9 +197,11 @@ function keptCheckoutMountOf(
 function earlierPlacementsOf({ target: { deployed, nodes = [] }, name }: ServiceContext) {
   const all = [...(deployed?.workloads ?? []), ...(deployed?.removed ?? [])].map((workload) => {
     const node = assignedNodeOf(workload);
+    const { spec } = serviceTemplateOf(workload);
     return {
       isOwn: composeServiceOf(workload) === name,
-      volumes: serviceTemplateOf(workload).spec!.volumes ?? [],
+      volumes: spec!.volumes ?? [],
+      mounts: hostMountsOf(spec),
       node: nodes.length === 0 || nodes.some((each) => each.name === node) ? node : undefined,
     };
   });
@@ -264,7 +265,7 @@ function projectDirectoryClaimName({ project, paths, target, extension }: Servic
 export function hostPathOf(
   context: ServiceContext,
   source: string,
-  use: Pick<ConvertedMount, "mount" | "isDevice" | "isOfProject">,
+  use: Pick<ConvertedMount, "mount" | "isDevice" | "isBackedUp">,
   at: YamlPath,
 ): ConvertedMount | undefined {
   const { target, extension, notes } = context;
@@ -274,15 +275,32 @@ export function hostPathOf(
   if (/^\/etc\/(localtime|timezone)$/.test(source)) return attachment;
   const earlier = earlierPlacementsOf(context).filter(({ node }) => node !== undefined);
   const local = target.nodeWithPath?.(source);
+  const only = target.nodes?.length === 1 ? target.nodes[0]!.name : undefined;
   const node =
     extension.node ??
     earlier.find(({ volumes }) => volumes.some(({ hostPath }) => hostPath?.path === path))?.node ??
     local ??
     earlier.find(({ isOwn }) => isOwn)?.node ??
-    (target.nodes?.length === 1 ? target.nodes[0]!.name : undefined);
-  if (node !== undefined)
-    return { ...attachment, node, pinnedAt: at, isOfProject: use.isOfProject === true && node === local };
+    only;
+  if (node !== undefined) {
+    // A tenant can edit the deployed workloads, so they must not choose the node whose files a backup reads.
+    const isNew = node === (extension.node ?? local ?? only) && isNewWritablePath(context, attachment, node);
+    return { ...attachment, node, pinnedAt: at, isBackedUp: isNew || (use.isBackedUp === true && node === local) };
+  }
   if (target.nodes !== undefined) return notes.reject(at, `set x-kubun.node to the node that has ${source}`);
   notes.warn(at, `${source} is a path on whichever node runs the pod; set x-kubun.node to choose the node`);
   return attachment;
+}
+
+/** A path that was deployed without a backup rule may be far too large, so the user is asked about it instead. */
+function isNewWritablePath(
+  context: ServiceContext,
+  { mount, source, isDevice }: ConvertedMount,
+  node: string,
+): boolean {
+  const path = normalizeHostPath(source.hostPath!.path);
+  const isDeployed = earlierPlacementsOf(context).some(
+    (each) => (each.node ?? node) === node && each.mounts.some((old) => old.isWritable && old.path === path),
+  );
+  return !mount.readOnly && !isDevice && !isDeployed;
 }

@@ -51,8 +51,8 @@ export interface ConvertedService {
   readonly objects: readonly KubeObject[];
   readonly externals: readonly NonNullable<ConvertedMount["external"]>[];
   readonly urls: readonly string[];
-  /** The bind mounts inside the project's directory, as `NODE:/PATH`. */
-  readonly projectPaths: readonly string[];
+  /** The bind mounts that backups are to include, as `NODE:/PATH`. */
+  readonly savedPaths: readonly string[];
 }
 
 /** Throws a ComposeError that lists everything that is unsupported or invalid. */
@@ -94,7 +94,7 @@ export function convertProject(
       ...routes,
     ];
     const externals = own.flatMap(({ external }) => external ?? []);
-    return [each.name, { workload, objects, urls, externals, projectPaths: own.flatMap(projectPathOf) }];
+    return [each.name, { workload, objects, urls, externals, savedPaths: own.flatMap(savedPathOf) }];
   });
   const mounts = [...attachments.values()].flat();
   const conversion = {
@@ -135,8 +135,8 @@ function historyLimitOf(project: Project, notes: Diagnostics): number | undefine
   return limit;
 }
 
-function projectPathOf({ isOfProject, node, source }: ConvertedMount): readonly string[] {
-  if (!isOfProject || node === undefined) return [];
+function savedPathOf({ isBackedUp, node, source }: ConvertedMount): readonly string[] {
+  if (!isBackedUp || node === undefined) return [];
   const path = normalizeHostPath(source.hostPath!.path);
   return isSystemPath(path) ? [] : [hostPathId(node, path)];
 }

@@ -19,8 +19,8 @@ export interface ConvertedMount {
   readonly pinnedAt?: YamlPath;
   /** For a copy of a file, directory or variable, the name of its pod volume. */
   readonly copyName?: string;
-  /** True if the host path is inside the project directory. Such paths are included in backups. */
-  readonly isOfProject?: boolean;
+  /** True if backups are to include the host path: it is inside the project directory, or writable and new. */
+  readonly isBackedUp?: boolean;
   /** Set if the host path is relative to a checkout on the node. */
   readonly checkout?: { readonly directory: string; readonly path: string; readonly contentHash?: string | undefined };
   readonly isFilled?: boolean;

@@ -1,8 +1,7 @@
-/** Includes the bind mounts inside a project's directory in backups. */
+/** Includes a project's bind mounts in backups. */
 import { ignoreAlreadyExists } from "#api/client/index.ts";
-import { isReason, parseHostPathId } from "#api/index.ts";
+import { isReason, parseHostPathId, pathsOverlap } from "#api/index.ts";
 import { backupRules, newBackupRule } from "#features/backup/api/index.ts";
-import { isWithin } from "#lib/base/index.ts";
 import type { ProjectHandle } from "./observer.ts";
 
 /**
@@ -12,7 +11,7 @@ import type { ProjectHandle } from "./observer.ts";
  * @param paths as `NODE:/PATH`
  */
 export async function includeInBackups(
-  { client, namespace, warn }: ProjectHandle,
+  { client, namespace, report, warn }: ProjectHandle,
   paths: readonly string[],
 ): Promise<void> {
   if (paths.length === 0) return;
@@ -21,11 +20,15 @@ export async function includeInBackups(
     const excluded = items.flatMap(({ spec }) => (spec.action === "Exclude" && parseHostPathId(spec.source)) || []);
     for (const source of paths) {
       const { nodeName, path } = parseHostPathId(source)!;
-      const isExcluded = excluded.some((each) => [nodeName, "*"].includes(each.nodeName) && isWithin(path, each.path));
+      // An included directory is saved whole, so its rule would override an exclusion below it.
+      const isExcluded = excluded.some(
+        (each) => [nodeName, "*"].includes(each.nodeName) && pathsOverlap(path, each.path),
+      );
       if (isExcluded || items.some(({ spec }) => spec.source === source)) continue;
       await ignoreAlreadyExists(
         client.create(backupRules, newBackupRule({ source, action: "Include", project: namespace })),
       );
+      report(source, "Included in backups");
     }
   } catch (error) {
     if (!isReason(error, "Forbidden", "NotFound")) throw error;

@@ -108,9 +108,7 @@ export async function up(
   const failed: string[] = [];
   const outcome = await plan
     .apply(acceptedRisks, async (rollout) => {
-      await includeInBackups(handle, [
-        ...new Set(names.flatMap((name) => conversion.services.get(name)!.projectPaths)),
-      ]);
+      await includeInBackups(handle, [...new Set(names.flatMap((name) => conversion.services.get(name)!.savedPaths))]);
       await new Starter({ ...operation, rollout, conversion, options, failed }).startAll();
     })
     .catch((error: unknown) => {
