@@ -4,7 +4,7 @@ import { apiServiceAvailability } from "#app/leader/api-services.ts";
 import { controllers } from "#app/leader/controllers.ts";
 import { credentialWarnings } from "#app/leader/credential-warnings.host.ts";
 import { dnsPolicyCheck } from "#app/leader/dns-policies.host.ts";
-import { authorityRotation, certificateWarnings, encryptionKeys } from "#app/leader/keys.ts";
+import { authorityRotation, certificateWarnings, encryptionKeys, snapshotKeys } from "#app/leader/keys.ts";
 import { rotationPhases } from "#app/leader/credential-rotation.host.ts";
 import { deletedWorkers, raftMembership, restoredNodes } from "#app/leader/membership.ts";
 import { scheduledSnapshots } from "#app/leader/scheduled-snapshots.host.ts";
@@ -32,6 +32,7 @@ export const leaderComponents: ComponentList = [
   apiServiceAvailability,
   dnsPolicyCheck,
   snapshotWarnings,
+  snapshotKeys,
   scheduledSnapshots,
   upgradeRollout,
   problemScanner,

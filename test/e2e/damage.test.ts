@@ -128,6 +128,7 @@ describe.skipIf(cannotRun(skipReason))("a single server", () => {
         (await problemsOf(cluster)).some(({ code }) => code === "RevokedAccessRestored"),
       );
       await on(cluster, "rotate-credentials", "--dismiss");
+      await on(cluster, "encryption", "export", "-");
       await untilHealthy(cluster);
     },
     timeoutMs,

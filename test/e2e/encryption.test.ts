@@ -27,6 +27,16 @@ describe.skipIf(cannotRun(skipReason))("encryption at rest", () => {
 
   const dataOf = async (cluster: Cluster) => (await node.ask(cluster, "GET", `${namespace}/secrets/s`)).body.data;
 
+  async function problemsOf(cluster: Cluster): Promise<string[]> {
+    const { stdout } = await cluster.cli(["status", "-o", "json", "--data-dir", cluster.dataDirectory]);
+    const problems: { code: string; severity: string }[] = JSON.parse(stdout).problems;
+    return problems
+      .filter(({ code }) => /^(Secrets|Snapshot)/.test(code))
+      .map((each) => `${each.severity} ${each.code}`);
+  }
+  const reports = (cluster: Cluster, ...wanted: string[]) =>
+    eventually(`the problems are [${wanted.join()}]`, async () => (await problemsOf(cluster)).join() === wanted.join());
+
   test("no server file or backup contains a plaintext Secret, and a restored cluster decrypts it", async () => {
     await node.ask(first, "POST", `${namespace}/secrets`, { metadata: { name: "s" }, data: { text: secretText } });
     const created = await node.ask(first, "POST", `${namespace}/configmaps`, {
@@ -35,7 +45,15 @@ describe.skipIf(cannotRun(skipReason))("encryption at rest", () => {
     });
     expect(created.code).toBe(201);
     const file = join(first.dataDirectory, "backups", "kubun-20260101T000000Z.db");
-    expect(await first.cli(["snapshot", "save", file, ...local])).toMatchObject({ code: 0 });
+    await reports(first);
+    expect(await first.cli(["snapshot", "save", file, ...local])).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining("agent encryption export FILE"),
+    });
+    await reports(first, "warning SnapshotKeysNotExported");
+    const keys = join(directory, "exported.keys");
+    expect(await first.cli(["encryption", "export", keys, ...local])).toMatchObject({ code: 0, stderr: "" });
+    await reports(first);
     // The ConfigMap shows that the search would find a plaintext Secret. The history is compressed.
     expect(directoriesContaining(first.dataDirectory, openText)).toEqual(["backups", "member"]);
     expect(directoriesContaining(first.dataDirectory, secretText)).toEqual([]);
@@ -49,9 +67,10 @@ describe.skipIf(cannotRun(skipReason))("encryption at rest", () => {
     // The keys are not in the backup.
     const { code, body } = await node.ask(restored, "GET", `${namespace}/secrets/s`);
     expect([code, body.message]).toEqual([500, expect.stringContaining("agent encryption import")]);
-    const keys = join(first.dataDirectory, "encryption.keys");
+    await reports(restored, "critical SecretsUnreadable");
     const imported = await first.cli(["encryption", "import", keys, "--data-dir", restored.dataDirectory]);
     expect(imported).toMatchObject({ code: 0 });
+    await reports(restored);
     expect(await dataOf(restored)).toEqual({ text: secretText });
     expect(readFileSync(file).includes(readFileSync(keys, "utf8").trim().split("\n").at(-1)!)).toBe(false);
     expect(directoriesContaining(directory, secretText)).toEqual([]);

@@ -111,7 +111,14 @@ export const componentProblemDefinitions = {
     severity: "critical",
     what: "Objects in the store cannot be decrypted, because their encryption key is missing. Pods that need them do not start.",
     remedy:
-      'Import a copy of encryption.keys with "agent encryption import FILE". If the keys are lost, delete and recreate the objects, which "agent encryption status" lists.',
+      'Import an export of the keys, or a copy of encryption.keys, with "agent encryption import FILE". If the keys are lost, delete and recreate the objects, which "agent encryption status" lists.',
+  },
+  SnapshotKeysNotExported: {
+    severity: "warning",
+    dependsOn: ["SecretsUnreadable"],
+    what: "The Secrets in the cluster's snapshots need keys that exist only on the servers, and would be lost with them.",
+    remedy:
+      'Run "agent encryption export FILE" on {name}. Store the file off the servers, and apart from the snapshots.',
   },
   ImageDamaged: {
     severity: "critical",

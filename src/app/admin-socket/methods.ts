@@ -5,7 +5,12 @@
 import * as v from "valibot";
 import type { ServerListOfferResponse } from "#api/kubelet/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import type { Encryption, EncryptionStatus } from "#apiserver/encryption/index.ts";
+import {
+  type Encryption,
+  type EncryptionStatus,
+  recordKeysCopied,
+  recordKeysExported,
+} from "#apiserver/encryption/index.ts";
 import { type LeaveClient, type MemberInfo, readMemberInfos } from "#cluster/membership/index.ts";
 import { readMembersWithDowntime } from "#cluster/upgrade/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
@@ -119,8 +124,23 @@ export const adminMethods = {
   /** Unlike `rotateEncryptionKey`, never resumes an earlier rotation, whose key may be stolen too. */
   addEncryptionKey: async (node: AdminSocketNode) => encryptionOf(node).rotate(),
   /** Returns the key names. */
-  importEncryptionKeys: async (node: AdminSocketNode, { path }: { readonly path: string }) =>
-    encryptionOf(node).import(readEncryptionKeyFile(path)),
+  async importEncryptionKeys(
+    node: AdminSocketNode,
+    { path, isCopy }: { readonly path: string; readonly isCopy?: boolean },
+  ) {
+    const keys = readEncryptionKeyFile(path);
+    const names = await encryptionOf(node).import(keys);
+    if (isCopy) await recordKeysCopied(node.storage!, keys);
+    return names;
+  },
+  /** Takes the keys in base64. Returns the names of the other keys that snapshots need. */
+  async recordKeyExport(node: AdminSocketNode, { keys }: { readonly keys: readonly string[] }) {
+    if (node.storage === undefined) throw new Error("this node has no store");
+    return recordKeysExported(
+      node.storage,
+      keys.map((key) => Uint8Array.fromBase64(key)),
+    );
+  },
 
   /** Begins a graceful shutdown, unless one has begun. The caller polls, and so notices if the node hangs. */
   async stopPods({ stopPods }: AdminSocketNode) {

@@ -1,4 +1,5 @@
 /** Leader components that rotate encryption keys and CAs, and monitor all nodes' certificates. */
+import { keysWithoutCopy } from "#apiserver/encryption/index.ts";
 import { startCaRotationTask, reportCertificateWarnings } from "#cluster/certificates/index.ts";
 import { defineComponent, startedComponent, startedWithCleanup } from "../components/component.ts";
 import { apiServer } from "../server/api/api-server.ts";
@@ -20,6 +21,19 @@ export const encryptionKeys = defineComponent({
     if (keys.length === 0) return undefined;
     const more = keys.length > keysShownMax ? " and others" : "";
     return { code: "SecretsUnreadable", detail: keys.slice(0, keysShownMax).join(", ") + more };
+  },
+});
+
+export const snapshotKeys = defineComponent({
+  name: "snapshot-keys",
+  runsIn: "leader",
+  needs: { store },
+  start: ({ store }) => startedComponent(store.storage),
+  async health(storage) {
+    const names = await keysWithoutCopy(storage);
+    return names.length === 0
+      ? undefined
+      : { code: "SnapshotKeysNotExported", detail: `keys: ${names.slice(0, keysShownMax).join(", ")}` };
   },
 });
 

@@ -58,7 +58,7 @@ export const adminSocket = defineHostComponent({
     const clusterSnapshots = new ClusterSnapshots({ world, config, paths, store });
     const withdraw = socket.offer({
       ...commonAdminHandlers({ config, runner, subprocesses, kubelet }),
-      saveSnapshot: (path, options) => clusterSnapshots.save(path, options),
+      saveSnapshot: (path, options) => clusterSnapshots.saveOnRequest(path, options),
       snapshotSchedule: { status: () => snapshots.status(), target: clusterSnapshots.target },
       async useServers(servers) {
         identity.changeCluster({ servers });

@@ -73,7 +73,11 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
   SecretsUnreadable: {
     what: "암호화 키가 없어 저장소의 오브젝트를 복호화할 수 없습니다. 이 오브젝트가 필요한 파드는 시작되지 않습니다.",
     remedy:
-      '"agent encryption import FILE"로 encryption.keys의 사본을 추가하세요. 키를 잃었다면 오브젝트를 삭제하고 다시 만드세요. "agent encryption status"로 목록을 볼 수 있습니다.',
+      '"agent encryption import FILE"로 내보낸 키나 encryption.keys의 사본을 추가하세요. 키를 잃었다면 오브젝트를 삭제하고 다시 만드세요. "agent encryption status"로 목록을 볼 수 있습니다.',
+  },
+  SnapshotKeysNotExported: {
+    what: "클러스터 스냅샷의 Secret에 필요한 키가 서버에만 있어서, 서버를 잃으면 키도 함께 사라집니다.",
+    remedy: '{name}에서 "agent encryption export FILE" 명령을 실행하세요. 파일은 서버 밖에, 스냅샷과 따로 보관하세요.',
   },
   StoreDiskFull: {
     what: "{name} 서버의 디스크가 가득 차서 저장소가 쓰기를 거부합니다.",

@@ -81,6 +81,11 @@ describe.skipIf(cannotRun(skipReason))("a power cut loses nothing", () => {
       await onM1("snapshot", "save", path);
       return { paths: [path] };
     },
+    async "encryption export"(id) {
+      const path = join(machines.m1.disk!.path, `${id}.keys`);
+      await onM1("encryption", "export", path);
+      return { paths: [path] };
+    },
     async "certs rotate"() {
       await onM1("certs", "rotate");
       return { paths: inData(machines.m1, "pki", "admin.kubeconfig") };

@@ -185,7 +185,7 @@ async function runRemedy(site: Site, { code, remedy = "" }: Problem): Promise<vo
   if (code === "BackupNotVerified") await site.agent("backup", "verify");
   if (code === "DamagedLayerInUse") return site.recreatePod();
   for (const [, command = ""] of remedy.matchAll(
-    /"((?:rm|agent (?:snapshot save|backup create|rotate-credentials --dismiss))\b[^"]*)"/g,
+    /"((?:rm|agent (?:snapshot save|encryption export|backup create|rotate-credentials --dismiss))\b[^"]*)"/g,
   )) {
     const [program, ...words] = command.replace(/ FILE$/, () => ` ${testDirectory()}/saved`).split(" ");
     await (program === "agent" ? site.must(...words) : mustRun(["sh", "-c", command]));

@@ -1,3 +1,5 @@
+import { expect } from "bun:test";
+import { readFileSync, statSync } from "node:fs";
 import * as certificates from "#cluster/certificates/index.ts";
 import {
   dryRuns,
@@ -5,6 +7,7 @@ import {
   helpTranscript,
   hoursAgo,
   nowMs,
+  pathOf,
   replace,
   reply,
   run,
@@ -142,6 +145,31 @@ transcript("encryption status says what is left to do", async () => {
   ])
     await run("encryption status", { encryptionStatus: { ...unsettled, ...state } });
 });
+
+transcript(
+  "encryption export adds to an earlier export, overwrites no other file, and works without the agent",
+  async () => {
+    const [earlier, retired, current] = [1, 2, 3].map((byte) => `${Buffer.alloc(32, byte).toBase64()}\n`);
+    const exportTo = (file: string) => `encryption export ${file} --data-dir $DIR/data`;
+    await run(exportTo("$DIR/keys"));
+    writeFile("data/encryption.keys", current);
+    writeFile("data/encryption.keys.retired", retired);
+    writeFile("earlier", earlier);
+    writeFile("notes", "text");
+    reply({ recordKeyExport: [] });
+    for (const file of ["$DIR/keys", "$DIR/earlier -o json", "-", "$DIR/notes", "$DIR/data/copy", "$DIR/usb/keys"])
+      await run(exportTo(file));
+    await run(exportTo("$DIR/keys"), { recordKeyExport: ["k0"] });
+    await run(exportTo("$DIR/keys"), {
+      recordKeyExport() {
+        throw new Error("no agent is running");
+      },
+    });
+    expect(readFileSync(pathOf("earlier"), "utf8")).toEndWith(`\n${earlier}${retired}${current}`);
+    expect(readFileSync(pathOf("notes"), "utf8")).toBe("text");
+    expect(statSync(pathOf("keys")).mode & 0o777).toBe(0o600);
+  },
+);
 
 transcript("encryption rotate and import wait until all servers have the keys", async () => {
   reply({ rotateEncryptionKey: "k2", importEncryptionKeys: ["k1", "k2"], encryptionStatus: settled });

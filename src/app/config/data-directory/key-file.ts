@@ -20,10 +20,13 @@ export function keyFile(path: string, retiredPath: string): KeyFile {
         const retired = new Set([...linesIn(retiredPath), ...leaving]);
         replaceFileSync(retiredPath, textOf(retiredExplanation, [...retired].slice(-retiredKeysMax)));
       }
-      replaceFileSync(path, textOf(explanation, lines));
+      replaceFileSync(path, formatKeyFile(lines));
     },
   };
 }
+
+/** @param lines the keys in base64 */
+export const formatKeyFile = (lines: readonly string[]): string => textOf(explanation, lines);
 
 const textOf = (head: string, lines: readonly string[]): string => head + lines.map((line) => `${line}\n`).join("");
 

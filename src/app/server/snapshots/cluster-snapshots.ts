@@ -2,8 +2,9 @@
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { formatTime } from "#api/index.ts";
+import { recordKeysNeeded } from "#apiserver/encryption/index.ts";
 import { isIdentityFile } from "#cluster/certificates/index.ts";
-import type { World } from "#lib/base/index.ts";
+import { isWithin, raceTimeout, type World } from "#lib/base/index.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
 import { findPkiDamage, readPkiFiles } from "#lib/pki/index.ts";
 import {
@@ -29,6 +30,8 @@ export interface ClusterSnapshotsOptions {
   readonly paths: DataPaths;
   readonly store: NodeStore;
 }
+
+const recordMsMax = 2_000;
 
 export class ClusterSnapshots {
   /** Where scheduled snapshots are stored. */
@@ -61,8 +64,31 @@ export class ClusterSnapshots {
     return { path: to, sizeBytes, info };
   }
 
+  /** Like `save`, for a user, who may take the file anywhere. */
+  async saveOnRequest(path: string | undefined, options: { readonly mayReplace: boolean }): Promise<SavedSnapshot> {
+    const saved = await this.save(path, options);
+    await this.#recordKeys();
+    return saved;
+  }
+
   /** Writes a snapshot to `target` without leaving other files behind. Returns its size in bytes. */
   async saveToTarget(name: string): Promise<number> {
+    const sizeBytes = await this.#writeToTarget(name);
+    // A snapshot in the data directory does not outlast the keys beside it.
+    if (!isWithin(this.target.description, this.#options.config.dataDirectory)) await this.#recordKeys();
+    return sizeBytes;
+  }
+
+  /** Never rejects, because a snapshot is most needed when the store cannot be written. */
+  async #recordKeys(): Promise<void> {
+    const { world, store } = this.#options;
+    const result = recordKeysNeeded(store.storage).catch((error: unknown) => {
+      world.log.warn("failed to record the keys that a snapshot needs", { error });
+    });
+    await raceTimeout(world.clock, recordMsMax, { result, late: undefined });
+  }
+
+  async #writeToTarget(name: string): Promise<number> {
     const { description } = this.target;
     if (!isS3(description)) return (await this.save(join(description, name))).sizeBytes;
     const uploads = join(this.#options.paths.backups, ".upload");

@@ -2,8 +2,9 @@
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Client, resourceReferences } from "#api/client/index.ts";
+import { recordKeysCopied } from "#apiserver/encryption/index.ts";
 import { agentCommand, architecture } from "#app/config/index.ts";
-import { diskReservesOf, readKeyFileText } from "#app/config/io.ts";
+import { diskReservesOf, readEncryptionKeyFile, readKeyFileText } from "#app/config/io.ts";
 import { convertBackedUpObjects, hasOnlyUserPassword } from "#app/conversion/index.ts";
 import { ClusterSnapshots, type ClusterSnapshotsOptions } from "#app/server/index.ts";
 import type { NodeDialer } from "#cluster/reverse-tunnel/index.ts";
@@ -82,7 +83,14 @@ export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
         writeFileSync(join(path, stateFiles.passwords, nodeName), Uint8Array.fromBase64(password), { mode: 0o600 });
       }
       const staged = stack.move();
-      return { path, [Symbol.dispose]: () => staged.dispose() };
+      async function recordKeys(): Promise<void> {
+        try {
+          await recordKeysCopied(options.store.storage, readEncryptionKeyFile(join(path, stateFiles.keys)));
+        } catch (error) {
+          options.world.log.warn("failed to record that a backup has the encryption keys", { error });
+        }
+      }
+      return { path, recordKeysCopied: recordKeys, [Symbol.dispose]: () => staged.dispose() };
     },
     async verifyState(repository, snapshotIds) {
       const { findOmittedImages, openSavedState } = await import("./saved-state.ts");

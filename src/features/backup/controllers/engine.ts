@@ -23,6 +23,12 @@ export class UnusableBackupError extends Error {
   override readonly name = "UnusableBackupError";
 }
 
+export interface StagedState extends Disposable {
+  readonly path: string;
+  /** Call it once the directory is saved outside the nodes' data directories. Never rejects. */
+  readonly recordKeysCopied?: () => Promise<void>;
+}
+
 export interface BackupEngine {
   readonly nodeName: string;
   readonly clusterId: string;
@@ -36,7 +42,7 @@ export interface BackupEngine {
    *
    * @param passwords the password of each node's repository in base64, by node name
    */
-  stageState(backup: Backup, passwords: ReadonlyMap<string, string>): Promise<{ readonly path: string } & Disposable>;
+  stageState(backup: Backup, passwords: ReadonlyMap<string, string>): Promise<StagedState>;
   /**
    * Opens the saved state as a cluster restore does, and reads the images.
    *

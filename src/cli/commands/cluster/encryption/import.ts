@@ -4,12 +4,13 @@ import { awaitResult } from "#cli/changes/await-result.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
+import { isWithin } from "#lib/base/index.ts";
 import { fetchEncryptionStatus, dataDirectoryOf } from "./key-status.ts";
 
 const syntax = defineCommand(
   "import <file>",
   "import encryption keys that the cluster has lost",
-  "Import the keys from another encryption.keys file, for example after a restore on new machines. They are " +
+  "Import the keys from an export or an encryption.keys file, for example after a restore on new machines. They are " +
     "distributed to all servers.",
 )
   .outputs("table", "json", "yaml")
@@ -21,8 +22,9 @@ type Options = OptionsOf<typeof syntax>;
 export const encryptionImportCommand = syntax.runs("non-destructive", importKeys);
 
 async function importKeys(io: Io, file: string, options: Options): Promise<void> {
-  const request = { path: resolve(file) };
-  const keys = await callAdminSocket({ dataDirectory: dataDirectoryOf(options) }, "importEncryptionKeys", request);
+  const dataDirectory = dataDirectoryOf(options);
+  const request = { path: resolve(file), isCopy: !isWithin(resolve(file), dataDirectory) };
+  const keys = await callAdminSocket({ dataDirectory }, "importEncryptionKeys", request);
   await awaitResult(io, {
     activity: "distributing the keys",
     read: () => fetchEncryptionStatus(options),

@@ -1,8 +1,9 @@
 import { defineCommand } from "#cli/program/syntax.ts";
+import { encryptionExportCommand } from "./export.ts";
 import { encryptionImportCommand } from "./import.ts";
 import { encryptionRotateCommand } from "./rotate.ts";
 import { encryptionStatusCommand } from "./status.ts";
 
 export const encryptionCommand = defineCommand("encryption", "show and rotate the store's encryption keys").subcommands(
-  [encryptionStatusCommand, encryptionRotateCommand, encryptionImportCommand],
+  [encryptionStatusCommand, encryptionRotateCommand, encryptionExportCommand, encryptionImportCommand],
 );

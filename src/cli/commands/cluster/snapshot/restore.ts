@@ -46,7 +46,7 @@ async function restoreSnapshot(io: Io, target: string, options: Options): Promis
   io.out(
     `restored ${outcome.keys} keys, as of ${snapshot.info.time}, into ${dataDirectory}: a new cluster with one server.\n` +
       `Later writes are lost. Next:\n\n  ${startCommandOf(dataDirectory)}\n` +
-      `  agent encryption import FILE --data-dir ${dataDirectory}   # for its Secrets: encryption.keys of an old server\n` +
+      `  agent encryption import FILE --data-dir ${dataDirectory}   # for its Secrets: the exported keys, or encryption.keys of an old server\n` +
       describeNodes(outcome.nodes),
   );
   return 0;

@@ -7,7 +7,7 @@ import type { Plan } from "#cli/program/plan.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
-import { formatBytes } from "#lib/base/index.ts";
+import { formatBytes, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { unusedSnapshotName, isS3 } from "#store/cluster-snapshot/index.ts";
 import { snapshotLocationOf, s3Flags } from "./location.ts";
 
@@ -15,8 +15,8 @@ const syntax = defineCommand(
   "save [target]",
   "save a snapshot of the cluster state",
   "Save a consistent snapshot of the whole cluster state to a file, a directory or s3://bucket/prefix. Protect the " +
-    "file, because it contains the cluster's CA keys. It does not contain the keys that encrypt Secrets, so keep a " +
-    "copy of encryption.keys too.",
+    "file, because it contains the cluster's CA keys. It does not contain the keys that encrypt Secrets, so keep " +
+    'those too, with "agent encryption export".',
 )
   .with(s3Flags)
   .with(dataDirFlag)
@@ -56,8 +56,12 @@ function planSave(io: Io, target: string | undefined, options: Options): Plan {
         );
         where = `${bucket.description.replace(/\/+$/, "")}/${name}`;
       }
-      const saved = { path: where, sizeBytes: snapshot.sizeBytes, ...snapshot.info };
-      const text = `saved ${saved.keys} keys at revision ${saved.revision} to ${where} (${formatBytes(saved.sizeBytes)})\n`;
+      const flag = options.dataDir === undefined ? "" : ` --data-dir ${shellQuoteIfNeeded(dataDirectory)}`;
+      const keyExportCommand = `agent encryption export FILE${flag}`;
+      const saved = { path: where, sizeBytes: snapshot.sizeBytes, ...snapshot.info, keyExportCommand };
+      const text =
+        `saved ${saved.keys} keys at revision ${saved.revision} to ${where} (${formatBytes(saved.sizeBytes)})\n` +
+        `Its Secrets need encryption.keys, which it lacks. Keep a copy off the servers, and apart from the snapshot:\n\n  ${keyExportCommand}\n`;
       print({ text, data: saved });
     },
   };

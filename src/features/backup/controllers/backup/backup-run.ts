@@ -26,6 +26,7 @@ import {
   incompleteStateTag,
   isRestoreFinished,
   lastVerifiedOf,
+  peerNodesBackupTarget,
   repositoryHostOf,
   savedPathAnnotation,
   type VolumeBackupJob,
@@ -300,13 +301,16 @@ export class BackupRun {
   ): Promise<readonly SnapshotCopy[]> {
     const passwords = await this.#nodePasswords(repositories);
     using staged = await this.#context.engine.stageState({ ...this.#backup, status }, passwords);
-    return await this.#saveHere(repositories, names, snapshotContents.state, async (repository, options) => {
+    const copies = await this.#saveHere(repositories, names, snapshotContents.state, async (repository, options) => {
       // Each repository has its own counter, because a repository outlives Backup objects and even clusters.
       const sequence = Math.max(0, ...(await repository.snapshots()).map(snapshotSequenceOf)) + 1;
       const tags = [...options.tags, ...moreTags, `sequence=${sequence}`];
       if (status.phase !== "Completed") tags.push(incompleteStateTag);
       return repository.saveDirectory(staged.path, { ...options, tags });
     });
+    if (copies.length > 0 && this.#backup.spec.target.location !== peerNodesBackupTarget)
+      await staged.recordKeysCopied?.();
+    return copies;
   }
 
   /** Returns the passwords of all nodes that have a repository in this location, by node name. */
