@@ -303,6 +303,7 @@ const appDirectories: readonly string[] = [
   "admin-socket",
   "preflight",
   "conversion",
+  "recovery",
   "checks",
   "subprocesses",
   "common",

@@ -52,6 +52,7 @@ import { objectConversion, recordConversion } from "#app/server/store/conversion
 import { disk } from "#app/server/store/disk.host.ts";
 import { encryption } from "#app/server/store/encryption.host.ts";
 import { etcdApi } from "#app/server/store/etcd-api.host.ts";
+import { failedPeers } from "#app/server/store/failed-peers.host.ts";
 import { history } from "#app/server/store/history.host.ts";
 import { lostEntries } from "#app/server/store/lost-entries.ts";
 import { lostWrites } from "#app/server/store/lost-writes.host.ts";
@@ -87,6 +88,7 @@ export const serverComponents: ComponentList = [
   recordConversion,
   storeScrub,
   disk,
+  failedPeers,
   quorum,
   lostWrites,
   history,

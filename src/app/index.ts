@@ -144,3 +144,4 @@ export async function issueKubeconfig(options: {
 }): Promise<string> {
   return (await import("./maintenance/user-kubeconfig.ts")).issueKubeconfig(options);
 }
+export { adviseRecovery, describeReplicas } from "./recovery/replica-comparison.ts";

@@ -92,3 +92,56 @@ describe.skipIf(cannotRun(skipReason))("the server that created the cluster", ()
     await untilAllVote();
   });
 });
+
+describe.skipIf(cannotRun(skipReason))("two damaged servers, and an intact one that is behind", () => {
+  test("status and recover name the server that loses least, and the recovery keeps its writes", async () => {
+    await using first = server(1);
+    await using second = server(2);
+    await using third = server(3);
+    const recover = (node: Cluster, flag: string) => node.cli(["recover", flag, "--data-dir", node.dataDirectory]);
+    await first.start();
+    const token = (await first.cli(["token", "create", "--uses", "0"])).stdout.trim();
+    await Promise.all([second, third].map((node) => node.join(first.bind, token)));
+    await until("three voters", async () => {
+      const members = (await (await first.client.raw(clusterApiPaths.members)).json()) as MemberInfo[];
+      return members.filter(({ role }) => /leader|voter/.test(role)).length === 3;
+    });
+    await second.crash();
+    const rows = ["row-one", "row-two", "row-three"];
+    for (const name of rows) await until(name, async () => (await first.cli(["create", "configmap", name])).code === 0);
+    await Promise.all([first.crash(), third.crash()]);
+    for (const [node, row] of [
+      [first, "row-two"],
+      [third, "row-three"],
+    ] as const) {
+      const path = join(dataPaths(node.dataDirectory).member, "0000000000000001.log");
+      const bytes = readFileSync(path);
+      bytes[bytes.indexOf(row)]! ^= 1;
+      writeFileSync(path, bytes);
+    }
+    await Promise.all([first, third].map((node) => node.startDamaged()));
+    second.join().catch(() => undefined);
+
+    const states = /n3 is damaged, and can read up to revision \d+; n1 is damaged, .*; n2 is intact/;
+    const there = 'n3 loses least: run "agent recover" there';
+    expect((await untilStoreFailed(first, there)).remedy).toMatch(states);
+    await untilStoreFailed(third, 'n3 loses least: run "agent recover" here');
+    const problems = await until("the intact server knows why it waits", async () => {
+      const all = await problemsOf(second).catch(() => []);
+      return all.some(({ code, remedy }) => code === "PeerStoresFailed" && remedy?.includes(there)) && all;
+    });
+    expect(problems.map(({ code }) => code)).not.toContain("ComponentStarting");
+    await second.crash();
+    for (const node of [first, second]) expect((await recover(node, "--dry-run")).stdout).toContain(there);
+
+    expect(await recover(third, "--yes")).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining("this server loses least"),
+    });
+    const names = await until(
+      "the API is back",
+      async () => (await third.cli(["get", "configmaps", "-o", "name"])).stdout || false,
+    );
+    expect(rows.filter((row) => names.includes(row))).toEqual(["row-one", "row-two"]);
+  }, 300_000);
+});

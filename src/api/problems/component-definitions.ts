@@ -14,7 +14,7 @@ export const componentProblemDefinitions = {
   },
   ComponentStarting: {
     severity: "critical",
-    dependsOn: ["NodeCloned", "StoreFailed"],
+    dependsOn: ["NodeCloned", "StoreFailed", "PeerStoresFailed"],
     what: 'Node {name} is still starting: component "{component}" is waiting.',
     remedy: "The message says what it is waiting for. Startup continues as soon as that is available.",
   },
@@ -140,6 +140,11 @@ export const componentProblemDefinitions = {
     what: "The store on server {name} has failed. The server keeps its pods and volumes, but serves no API.",
     remedy:
       'The server fetches a new replica by itself if it can. If this persists, run "agent status" on {name} for the next step. If its machine is permanently lost, run "agent member remove {name}".',
+  },
+  PeerStoresFailed: {
+    severity: "critical",
+    what: "Server {name} has no quorum, and other servers are running with a failed store.",
+    remedy: 'Run "agent status" on {name}, which says on which server "agent recover" loses least.',
   },
   StoreFileDamaged: {
     severity: "critical",

@@ -19,14 +19,18 @@ import { readStoreRecord, writeStoreRecord } from "../config/data-directory/stor
 import { systemctl, unitName } from "../config/systemd.ts";
 import { assertAgentNotRunning } from "../preflight/preflight.ts";
 import { isRunningWithoutStore, isServiceFailing } from "./failing-agent.ts";
-import { type StoreCorruption, findRecoverableStoreState } from "./recoverable-store-state.ts";
+import { type StoreCorruption, findRecoverableStoreState } from "../recovery/recoverable-store-state.ts";
 import {
   newClusterContents,
   type MissingNodePolicy,
   planPreviousNodes,
   type PreviousNodesPlan,
 } from "./new-cluster.ts";
+import type { ReplicaComparison } from "../recovery/replica-comparison.ts";
+import { askForReplicas, peerAddressesIn } from "../recovery/replica-exchange.ts";
 import { restoredNodeFile } from "./restore.ts";
+
+const defaultPeerPort = 2380;
 
 /** By default, the new cluster waits for all nodes. */
 export interface RecoveryOptions extends MissingNodePolicy {
@@ -48,6 +52,8 @@ export interface RecoveryReport extends PreviousNodesPlan {
   readonly members: number;
   /** Absent if the log is intact and complete. */
   readonly damage?: StoreCorruption | undefined;
+  /** What each server can still read. Set in a dry run, if there are other servers. */
+  readonly comparison?: ReplicaComparison;
   /** Where the old log is kept. */
   readonly kept: string;
   /** An agent is running without a store, and opens the new log by itself. */
@@ -88,7 +94,12 @@ export async function recoverNode(options: RecoveryOptions): Promise<RecoveryRep
     isAgentWaiting,
     ...others,
   };
-  if (options.isDry) return report;
+  if (options.isDry) {
+    if (node.cluster.servers.every(({ name }) => name === node.nodeName)) return report;
+    const state = { name: node.nodeName, isDamaged: damage !== undefined, revision };
+    const peers = { recorded: peerAddressesIn(kvs), defaultPort: defaultPeerPort };
+    return { ...report, comparison: await askForReplicas({ paths, cluster: node.cluster, state }, peers) };
+  }
   if (damage) reviveRetiredKeys(paths);
   const fresh = firstUnusedPath(`${paths.member}.new`);
   const world = createSystemWorld({ level: "warn" });

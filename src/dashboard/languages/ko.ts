@@ -317,6 +317,11 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     remedy:
       '가능하면 서버가 스스로 새 복제본을 받아 옵니다. 문제가 계속되면 {name}에서 "agent status"를 실행해 다음 단계를 확인하세요. 머신을 영구히 잃었다면 "agent member remove {name}" 명령을 실행하세요.',
   },
+  PeerStoresFailed: {
+    what: "{name} 서버에 쿼럼이 없고, 다른 서버는 저장소에 장애가 있는 채로 실행 중입니다.",
+    remedy:
+      '{name}에서 "agent status"를 실행하세요. 어느 서버에서 "agent recover"를 실행해야 손실이 가장 적은지 알려 줍니다.',
+  },
   StoreFileDamaged: {
     what: "서버 {name}의 저장소 파일이 손상되었고, 메모리의 내용으로 다시 쓰지 못했습니다.",
     remedy:

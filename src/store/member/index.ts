@@ -31,3 +31,4 @@ export type { PeerTraffic } from "./peers/tls-peers.ts";
 export type { ScrubResult } from "./scrubber.ts";
 export { ByteWriter } from "./bytes.ts";
 export { rewriteMember } from "./rewrite-member.ts";
+export { peerServerName } from "./peers/peer-connection.ts";

@@ -118,7 +118,8 @@ const found = {
 
 transcript("recover reads the log without changing it, and asks about nodes only if nothing has decided", async () => {
   await runEach("recover --data-dir /srv", [...dryRuns, "", "--yes -o json"], { recoverNode: found });
-  const clustered = { ...found, members: 3, uncertainEntries: 2, nodes: [server] };
+  const comparison = { replicas: [{ name: "m1", isDamaged: false, revision: 40 }], silent: ["m2", "m3"] };
+  const clustered = { ...found, members: 3, uncertainEntries: 2, nodes: [server], comparison };
   await run("recover --exclude m2", { recoverNode: clustered, answers: ["n"] });
   reply({ recoverNode: { ...clustered, isDecided: false } });
   await run("recover");

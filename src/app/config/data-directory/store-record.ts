@@ -43,7 +43,7 @@ const hasLog = ({ member }: DataPaths): boolean =>
   existsSync(member) && readdirSync(member).some((name) => /^[0-9a-f]{16}\.log$/.test(name));
 
 const recoveryAdvice = ({ root }: Pick<DataPaths, "root">): string =>
-  `On a single server, "agent recover --data-dir ${root}" shows what can be saved. If other servers are running, run ` +
+  `On a single server, "agent recover --data-dir ${root}" shows what can be saved. If other servers have a quorum, run ` +
   '"agent member remove NODE" on one of them, then "agent join SERVER --token-file FILE" here';
 
 /** Without its log, a single server would start an empty cluster, and a voter would break its promises. */

@@ -43,7 +43,7 @@ export const quorum = defineComponent({
     const lookAt = async (servers: readonly ServerAddress[]): Promise<void> => {
       waitsFor(
         `a majority of the servers${listed(servers)}`,
-        `Start them, and open port ${config.peerPort}/tcp between them. ` +
+        `Run "agent status" on each. Start any that are down, and check that port ${config.peerPort}/tcp is open between them. ` +
           'If they have new addresses, run "agent member update NAME=ADDRESS…" on each node.',
       );
       await context.store.useServers(servers);

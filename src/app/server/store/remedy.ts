@@ -1,7 +1,9 @@
 /** What a server with a failed replica advises. */
 import { componentProblemDefinitions } from "#api/problems/index.ts";
 import { rejoinAdvice } from "#cluster/membership/index.ts";
+import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 import type { ReplacementAnswer } from "#store/cluster/index.ts";
+import { adviseRecovery, describeReplicas, type ReplicaComparison } from "../../recovery/replica-comparison.ts";
 
 export interface RemedyInput {
   readonly nodeName: string;
@@ -10,10 +12,12 @@ export interface RemedyInput {
   readonly isDiskWritable: boolean;
   /** Undefined if no server with a quorum has answered. */
   readonly answer: ReplacementAnswer | undefined;
+  readonly comparison?: ReplicaComparison | undefined;
 }
 
-export function remedyOf({ nodeName, dataDirectory, hasPeers, isDiskWritable, answer }: RemedyInput): string {
-  const recover = `"agent recover --data-dir ${dataDirectory}"`;
+export function remedyOf(input: RemedyInput): string {
+  const { nodeName, dataDirectory, hasPeers, isDiskWritable, answer, comparison } = input;
+  const recover = `"agent recover --data-dir ${shellQuoteIfNeeded(dataDirectory)}"`;
   if (!isDiskWritable) return componentProblemDefinitions.DiskNotWritable.remedy;
   if (!hasPeers)
     return `If the files are on another disk, mount it. Otherwise run ${recover}, which first shows the newest intact state and what would be lost.`;
@@ -26,8 +30,8 @@ export function remedyOf({ nodeName, dataDirectory, hasPeers, isDiskWritable, an
       `failing. Then run "agent member remove ${nodeName}" on another server; ${rejoinAdvice}.`
     );
   }
-  return (
-    "This server fetches a new replica by itself once the others have a quorum. Start any that are down. If they cannot " +
-    `reach a quorum without it, stop a server whose store is intact, and run "agent recover" there. If there is none, run ${recover} here.`
-  );
+  const automatic = "This server fetches a new replica by itself once the others have a quorum.";
+  return comparison
+    ? `${automatic} Now, ${describeReplicas(comparison)}. ${adviseRecovery(comparison, nodeName)}`
+    : `${automatic} Start any that are down. If they cannot reach a quorum without it, ${recover} first shows which server loses least.`;
 }

@@ -30,9 +30,11 @@ import { ConfigError } from "../../config/config-error.ts";
 import { readNodeFile, writeNodeFile } from "../../config/data-directory/node-file.ts";
 import type { DataPaths } from "../../config/data-directory/paths.ts";
 import { hasRealPods } from "../../config/features.ts";
+import type { ReplicaComparison } from "../../recovery/replica-comparison.ts";
 import { isOnProbation } from "../../probation/probation-protocol.ts";
 import { apiAddress } from "../api/api-address.host.ts";
 import { apiListeners } from "../api/api-listeners.host.ts";
+import { FailedReplicaSurvey } from "./failed-replica-survey.host.ts";
 import { remedyOf } from "./remedy.ts";
 import { exitAsRemoved, isReplicaFile } from "./replica-io.host.ts";
 import { storeAttempt } from "./store.ts";
@@ -100,14 +102,18 @@ class ReplicaRepair {
     print("store failed", message);
     await this.#withdrawApi();
 
+    await using survey = new FailedReplicaSurvey(this.#context);
     let isDone = false;
     for (;;) {
       try {
-        isDone ||= await this.#tryToRepair();
+        isDone ||= await this.#tryToRepair(survey);
       } catch (error) {
         world.log.warn("failed to repair the store", { error });
       }
-      if (isDone) endNode("reopened");
+      if (isDone) {
+        await survey[Symbol.asyncDispose]();
+        endNode("reopened");
+      }
       await untilAborted(sleep(world.clock, roundMs), signal);
     }
   }
@@ -131,7 +137,7 @@ class ReplicaRepair {
   }
 
   /** Returns whether the node should restart. */
-  async #tryToRepair(): Promise<boolean> {
+  async #tryToRepair(survey: FailedReplicaSurvey): Promise<boolean> {
     const { world, paths } = this.#context;
     const isDiskWritable = await isWritable(paths);
     const state = JSON.stringify([isDiskWritable, describeFiles(paths)]);
@@ -143,8 +149,11 @@ class ReplicaRepair {
 
     const answer = await this.#askPeers(isDiskWritable && state === this.#firstState);
     if (answer?.type === "removed") exitAsRemoved(world, paths);
+    // A replica that stopped while running still holds its log and its port.
+    const compares = answer === undefined && this.#peers.length > 0 && !this.#wasRunning;
+    if (!compares) await survey[Symbol.asyncDispose]();
     if (answer?.type === "granted") this.#becomeMember(answer.memberId);
-    else this.#report(isDiskWritable, answer);
+    else this.#report(isDiskWritable, answer, compares ? await survey.compare() : undefined);
     return answer?.type === "granted";
   }
 
@@ -185,9 +194,16 @@ class ReplicaRepair {
   }
 
   /** Returns the remedy. */
-  #report(isDiskWritable: boolean, answer: ReplacementAnswer | undefined): string {
+  #report(isDiskWritable: boolean, answer: ReplacementAnswer | undefined, comparison?: ReplicaComparison): string {
     const { nodeName, dataDirectory } = this.#context.config;
-    const remedy = remedyOf({ nodeName, dataDirectory, hasPeers: this.#peers.length > 0, isDiskWritable, answer });
+    const remedy = remedyOf({
+      nodeName,
+      dataDirectory,
+      hasPeers: this.#peers.length > 0,
+      isDiskWritable,
+      answer,
+      comparison,
+    });
     this.#onProblem({ code: "StoreFailed", detail: this.#detail, remedy });
     return remedy;
   }

@@ -1,6 +1,13 @@
 /** `agent recover`: creates a new cluster from one server after a permanent loss of quorum or damage to its store. */
 import { resolve } from "node:path";
-import { acceptLostWrites, defaultDataDirectory, recoverNode, startCommandOf } from "#app/index.ts";
+import {
+  acceptLostWrites,
+  adviseRecovery,
+  defaultDataDirectory,
+  describeReplicas,
+  recoverNode,
+  startCommandOf,
+} from "#app/index.ts";
 import { findDataDirectory } from "../../connection/local-node.ts";
 import { UsageError } from "../../errors.ts";
 import type { Consent, Plan } from "../../program/plan.ts";
@@ -14,8 +21,8 @@ const syntax = defineCommand(
   "recover",
   "recover from a lost quorum or a damaged store",
   "Create a new cluster from one stopped server whose cluster has permanently lost its quorum, or whose store is " +
-    "damaged. The command first shows the last intact state and what would be lost. The old log is kept, and " +
-    "workers reconnect automatically.",
+    "damaged. The command first shows the last intact state, what would be lost, and which server loses least. The " +
+    "old log is kept, and workers reconnect automatically.",
 )
   .option("--data-dir <dir>", "data directory of the server")
   .with(missingNodeFlags)
@@ -45,7 +52,7 @@ async function planRecovery(io: Io, options: Options & Consent): Promise<Plan> {
           ? ""
           : `${formatNodes(found.nodes)}Pass --exclude NODE for each node that will not return.\n`;
       const state = found.damage ? describeDamage(found) : describeLostQuorum(found);
-      return { text: `${state}${nodes}This creates a new cluster from this server.\n`, data };
+      return { text: `${state}${describeServers(found)}${nodes}This creates a new cluster from this server.\n`, data };
     },
     async apply(print) {
       const choice = asksForNodes ? await promptForMissingNodes(io, found) : {};
@@ -66,10 +73,14 @@ const describeLostQuorum = ({ nodeName, keys, revision, members, uncertainEntrie
   "Writes that did not reach this server are lost.\n" +
   (uncertainEntries > 0
     ? `Its last ${uncertainEntries} log entries may never have been committed; they are kept.\n`
-    : "") +
-  "If a majority of the servers can still be restarted, do that instead.\n";
+    : "");
 
-function describeDamage({ nodeName, keys, revision, members, kept, damage }: Recovery): string {
+const describeServers = ({ nodeName, comparison }: Recovery): string =>
+  comparison
+    ? `Among the servers, ${describeReplicas(comparison)}.\n${adviseRecovery(comparison, nodeName, true)}\n`
+    : "";
+
+function describeDamage({ nodeName, keys, revision, kept, damage }: Recovery): string {
   const { findings, snapshot, acknowledgedRevision, unreadableEntries, lostObjects } = damage!;
   const kind = snapshot?.isOfBackup ? "the latest backup's snapshot" : "the snapshot";
   const source = snapshot ? `${kind} ${snapshot.path} of ${snapshot.time}` : "the intact part of the log";
@@ -87,10 +98,7 @@ function describeDamage({ nodeName, keys, revision, members, kept, damage }: Rec
     (snapshot?.isOfBackup
       ? ""
       : 'Only files on this machine were searched. "agent backup list --from TARGET" lists the backups.\n') +
-    `The damaged files are kept in ${kept}.\n` +
-    (members > 1
-      ? 'Other servers have replicas. It is better to start them, so that this server fetches a new replica, or to run "agent recover" on one of them.\n'
-      : "")
+    `The damaged files are kept in ${kept}.\n`
   );
 }
 

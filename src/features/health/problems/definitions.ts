@@ -43,7 +43,7 @@ export const healthProblemDefinitions = {
     severity: "critical",
     what: "This server cannot find a store leader, so it cannot accept writes. Existing pods keep running.",
     remedy:
-      'Run "agent status" on another server first, because this one may only be cut off. Otherwise start the servers that are down: {needed} of the {voters} voters must run and reach each other. If they have new addresses, see "agent member update --help". If they are permanently lost, see "agent recover --help".',
+      'Run "agent status" on the other servers first, because this one may only be cut off, or their stores may have failed. Start any that are down: {needed} of the {voters} voters must work and reach each other. If they have new addresses, see "agent member update --help". If they are permanently lost, see "agent recover --help".',
   },
   ServerPartitioned: {
     severity: "critical",

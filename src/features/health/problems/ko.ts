@@ -20,7 +20,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   StoreWithoutLeader: {
     what: "이 서버는 저장소의 리더를 알지 못해 아무것도 변경할 수 없습니다. 실행 중인 파드는 계속 동작합니다.",
     remedy:
-      '이 서버만 고립되었을 수 있으니 먼저 다른 서버에서 "agent status"를 실행하세요. 그렇지 않다면 중지된 서버를 시작하세요. 투표 멤버 {voters}개 중 {needed}개가 실행 중이고 서로 통신할 수 있어야 합니다. 주소가 바뀌었다면 "agent member update --help"를, 복구할 수 없다면 "agent recover --help"를 참고하세요.',
+      '이 서버만 고립되었거나 다른 서버의 저장소에 장애가 있을 수 있으니 먼저 다른 서버에서 "agent status"를 실행하세요. 중지된 서버가 있으면 시작하세요. 투표 멤버 {voters}개 중 {needed}개가 실행 중이고 서로 통신할 수 있어야 합니다. 주소가 바뀌었다면 "agent member update --help"를, 복구할 수 없다면 "agent recover --help"를 참고하세요.',
   },
   ServerPartitioned: {
     what: "{name} 서버가 저장소에서 고립되었습니다. 저장소는 다른 서버에서 정상 동작합니다.",

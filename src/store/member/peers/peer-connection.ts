@@ -67,7 +67,7 @@ const silentBeatsMax = 4;
 const lingerMs = 300;
 
 /** All members have this DNS name, because Bun always checks one. The subject identifies the member. */
-const serverName = "member.kubun.internal";
+export const peerServerName = "member.kubun.internal";
 
 export function peerCertificate(member: { readonly clusterId: string; readonly memberId: MemberId }): {
   readonly commonName: string;
@@ -78,7 +78,7 @@ export function peerCertificate(member: { readonly clusterId: string; readonly m
   return {
     commonName: `member:${member.memberId}`,
     organizations: [member.clusterId],
-    dnsNames: [serverName],
+    dnsNames: [peerServerName],
     usages: ["client", "server"],
   };
 }
@@ -342,7 +342,7 @@ async function connect(address: string, { ca, cert, key }: PeerTls, data: PeerCo
     hostname: address.slice(0, at).replace(/^\[(.*)\]$/, "$1"),
     port: Number(address.slice(at + 1)),
     data,
-    tls: { ca, cert, key, serverName, rejectUnauthorized: true },
+    tls: { ca, cert, key, serverName: peerServerName, rejectUnauthorized: true },
     socket: peerSocketHandler,
   });
 }

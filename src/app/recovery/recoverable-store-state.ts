@@ -48,6 +48,7 @@ export async function findRecoverableStoreState(paths: DataPaths, node: NodeFile
   if (snapshot === undefined && log.kvs.length === 0) {
     throw new ConfigError(
       `${[...log.findings, ...unusable, `${paths.backups} has no intact snapshot of this cluster`].join(", and ")}. Nothing was changed. ` +
+        `${node.cluster.servers.length > 1 ? 'Run "agent recover --dry-run" on the other servers, which may have more. ' : ""}` +
         `If you have a copy of a snapshot, put it there and run this again. To restore a backup instead, stop the agent, run ` +
         `"agent reset --data-dir ${paths.root}", which keeps the volumes, and then "agent backup restore --from TARGET --password-file FILE"`,
     );
