@@ -180,6 +180,7 @@ export function createInMemoryKubeletHost(
       fingerprintOf: async () => undefined,
       beginFill: async ({ path }) => (directories.has(path) ? undefined : `${path}.partial`),
       endFill: async ({ path }) => void directories.add(path),
+      measureTree: async (path) => diskUsages.get(path) ?? { bytes: 0 },
       inspectHostPaths: async ({ paths }) =>
         paths.map((path) => ({ type: directories.has(path) ? "Directory" : "Missing" })),
       beginHostPathRestore: async () => ({ state: "kept" }),

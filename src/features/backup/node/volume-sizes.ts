@@ -14,8 +14,7 @@ export async function measureVolumes(
     if (hostPath) await paths.check(hostPath.path);
     const path = hostPath?.path ?? localVolumes.pathOf("localVolumes", directory);
     const fileSystem = await host.storage.fileSystemOf(path);
-    if (fileSystem?.isRemote) return 0;
-    return (await host.diskUsage(fileSystem?.realPath ?? path, { pauseMs: 1 })).bytes;
+    return (await host.storage.measureTree(fileSystem?.realPath ?? path, signal)).bytes;
   }
   const sizes: number[] = [];
   for (const volume of volumes) {

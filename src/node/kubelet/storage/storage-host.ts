@@ -118,6 +118,8 @@ export interface StorageHost {
   beginFill(fill: LocalVolumeRestore): Promise<string | undefined>;
   /** Moves the populated volume into place, durably. */
   endFill(fill: LocalVolumeRestore): Promise<void>;
+  /** Like `KubeletHost.diskUsage`, for a path that may be on a file system that hangs. */
+  measureTree(path: string, signal: AbortSignal): Promise<{ readonly bytes: number }>;
   inspectHostPaths(query: HostPathQuery, signal: AbortSignal): Promise<readonly PathInspection[]>;
   /** Like `beginFill`, but for a host path. Rejects for a system path, or a path that contains a symlink. */
   beginHostPathRestore(fill: HostPathRestoreRequest): Promise<HostPathRestoreStart>;

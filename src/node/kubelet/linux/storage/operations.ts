@@ -4,7 +4,7 @@
  */
 import { writeSync } from "node:fs";
 import { DiskShortageError, errorMessage } from "#lib/base/index.ts";
-import { processControl, setOomScoreAdj, unmountTree } from "#lib/linux/io.ts";
+import { measureDiskUsage, processControl, setOomScoreAdj, unmountTree } from "#lib/linux/io.ts";
 import { PR, signals } from "#lib/linux/index.ts";
 import { InconsistentCopyError } from "../../storage/storage-host.ts";
 import { findBrokenMounts } from "./broken-mounts.ts";
@@ -51,6 +51,7 @@ export const storageOperations = {
   receiveLocal: receiveLocalVolume,
   beginFill: beginVolumeRestore,
   endFill: commitVolumeRestore,
+  measureTree: measureDiskUsage,
   inspectHostPaths,
   beginHostPathRestore,
   commitHostPathRestore,

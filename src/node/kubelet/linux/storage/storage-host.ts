@@ -171,6 +171,7 @@ export function createStorageHost(
     },
     beginFill: (fill) => run("beginFill", [fill, diskReserves()]),
     endFill: (fill) => run("endFill", [fill]),
+    measureTree: (path, signal) => run("measureTree", [path, { pauseMs: 0 }], { signal }),
     inspectHostPaths: (query, signal) => run("inspectHostPaths", [query], { signal }),
     beginHostPathRestore: (fill) => run("beginHostPathRestore", [fill, diskReserves()]),
     commitHostPathRestore: (fill, stage) => run("commitHostPathRestore", [fill, stage]),
