@@ -28,9 +28,12 @@ export const acceptedSkipReasons: readonly string[] = [
   // The suite requires only Node, npm and apt, and does not install these tools on the host.
   "QEMU for the other architecture is not installed",
   "the command iptables is not installed (package iptables)",
+  "bsdtar is not installed",
+  "getfattr is not installed",
   "ip is not installed",
   "jq is not installed",
   "openssl is not installed",
+  "setfacl is not installed",
   "systemd is not installed",
 
   // These tests belong to other commands.

@@ -1,6 +1,7 @@
 /** Tests `agent volume import` and `export`, as a user who has only the `edit` role in one namespace. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { listExtendedAttributes, setExtendedAttribute } from "#lib/linux/io.ts";
 import { mustRun } from "#scripts/run.ts";
 import { startDocker } from "../support/docker.ts";
 import { eventually } from "../support/eventually.ts";
@@ -75,6 +76,24 @@ describe.skipIf(cannotRun(skipReason))("volume import and export", () => {
       "agent volume import small data.tgz --size 1Gi -y; mkdir piped; agent volume export small - | tar -xC piped",
     );
     expect(await listing("piped")).toBe(await listing("original"));
+  });
+
+  test("extended attributes are kept, but give no privileges on the node or on this machine", async () => {
+    mkdirSync(`${cwd}/labeled`);
+    writeFileSync(`${cwd}/labeled/file`, "");
+    const capability = Buffer.from("0100000200040000000000000000000000000000", "hex");
+    for (const name of ["user.note", "trusted.note", "security.capability"])
+      setExtendedAttribute(`${cwd}/labeled/file`, name, capability);
+    const tar = "tar --xattrs --xattrs-include='*'";
+    const namesIn = (directory: string) => listExtendedAttributes(`${cwd}/${directory}/file`).toSorted();
+    await shell(`${tar} -cf labeled.tar -C labeled .`);
+    for (const [index, source] of ["labeled", "labeled.tar"].entries()) {
+      expect(await shell(`agent volume import labeled-${index} ${source} 2>&1`)).toContain('attributes "trusted.note"');
+      await shell(`mkdir untarred-${index}; agent volume export labeled-${index} - | ${tar} -xC untarred-${index}`);
+      expect(namesIn(`untarred-${index}`)).toEqual(["security.capability", "user.note"]);
+    }
+    expect(await shell("agent volume export labeled-1 unlabeled 2>&1")).toContain("capabilities were not kept");
+    expect(namesIn("unlabeled")).toEqual(["user.note"]);
   });
 
   test("an import sets the old files aside, and prints the commands that restore and delete them", async () => {

@@ -289,9 +289,21 @@ export function setExtendedAttribute(path: string, name: string, value: Uint8Arr
   arena.release();
 }
 
+/** Has the kernel's limit for one value, and for the list of names. */
+let attributeBuffer: Uint8Array | undefined;
+
+/** Does not follow a final symbolic link. Returns none if the file system has no extended attributes. */
+export function listExtendedAttributes(path: string): readonly string[] {
+  const arena = new Arena();
+  const buffer = (attributeBuffer ??= new Uint8Array(65_536));
+  const length = trySystemCall("llistxattr", arena.string(path), arena.bytes(buffer), buffer.byteLength);
+  arena.release();
+  return length <= 0 ? [] : new TextDecoder().decode(buffer.subarray(0, length - 1)).split("\0");
+}
+
 export function getExtendedAttribute(path: string, name: string): Uint8Array | undefined {
   const arena = new Arena();
-  const buffer = new Uint8Array(4096);
+  const buffer = (attributeBuffer ??= new Uint8Array(65_536));
   const length = trySystemCall(
     "lgetxattr",
     arena.string(path),

@@ -58,7 +58,18 @@ test("reserves a block for each region of a sparse file, in whatever order they 
   const sparse = { size: 2 ** 20, regions: [8, 4, 0].map((block) => ({ offset: block * 4096, length: 1 })) };
   const read = () => streamFromChunks([Buffer.from("abc")]);
   async function* entries() {
-    yield { type: "file", name: "a", mode: 0o644, uid: 0, gid: 0, mtime: 0, size: 3, sparse, read } as const;
+    yield {
+      type: "file",
+      name: "a",
+      mode: 0o644,
+      uid: 0,
+      gid: 0,
+      mtime: 0,
+      attributes: new Map(),
+      size: 3,
+      sparse,
+      read,
+    } as const;
   }
   let reserved = 0;
   await extractDirectory(entries(), root.path, { reserve: (bytes) => (reserved += bytes) });
@@ -72,9 +83,31 @@ test("an empty region of a sparse file refunds nothing", async () => {
   const read = () => streamFromChunks([Buffer.alloc(size)]);
   async function* entries() {
     const sparse = { size, regions };
-    yield { type: "file", name: "a", mode: 0o644, uid: 0, gid: 0, mtime: 0, size, sparse, read } as const;
+    yield {
+      type: "file",
+      name: "a",
+      mode: 0o644,
+      uid: 0,
+      gid: 0,
+      mtime: 0,
+      attributes: new Map(),
+      size,
+      sparse,
+      read,
+    } as const;
   }
   let reserved = 0;
   await extractDirectory(entries(), root.path, { reserve: (bytes) => (reserved += bytes) });
   expect(Math.floor(reserved / 4096)).toBe(3);
+});
+
+test("extended attributes count toward the disk space, and those of directories toward the memory", async () => {
+  using root = temporaryDirectory("tar-");
+  const attributes = new Map([["user.large", Buffer.alloc(3000)]]);
+  const entries = ["a", "b", "c"].map((name): NewTarEntry => ({ type: "directory", name, mode: 0o755, attributes }));
+  let reserved = 0;
+  const options = { reserve: (bytes: number) => (reserved += bytes), memoryBytesMax: 8192 };
+  const read = readUntrustedEntries(writeTar(entries), () => {});
+  await expect(extractDirectory(read, root.path, options)).rejects.toThrow("too many directories");
+  expect(reserved).toBeGreaterThan(2 * 4096 + 3 * 3000);
 });

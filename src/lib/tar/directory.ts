@@ -1,7 +1,8 @@
-/** Converts between a directory and tar entries, with owners, modes, links and modification times. */
+/** Converts between a directory and tar entries, with owners, modes, links, modification times and extended attributes. */
 import * as fs from "node:fs";
 import { dirname, join, posix, sep } from "node:path";
 import { diskBlockBytes, syncDirectorySync } from "#lib/base/io.ts";
+import { type Attributes, attributesOfEntry, readAttributes, writeAttributes } from "./attributes.ts";
 import { readTar } from "./reader.ts";
 import { type SparseMap, withFileOffsets } from "./sparse.ts";
 import type { NewTarEntry } from "./writer.ts";
@@ -9,38 +10,60 @@ import type { NewTarEntry } from "./writer.ts";
 /** Names and hard link targets are normalized and relative. The root is `.`. */
 type DirectoryEntry = Required<NewTarEntry> & { readonly sparse?: SparseMap | undefined };
 
-/** Called for each device, socket and named pipe. */
-type OnSkip = (name: string) => void;
+/** Called for each device, socket and named pipe, and with `attribute` for each extended attribute that is left out. */
+type OnSkip = (name: string, attribute?: string) => void;
+
+const noAttributes: Attributes = new Map();
+
+const bytesOf = (attributes: Attributes): number =>
+  attributes.entries().reduce((sum, [name, value]) => sum + 128 + name.length + value.length, 0);
 
 /** Enough for a million paths of ordinary length. */
 const defaultMemoryBytesMax = 512 * 1024 * 1024;
 
 /** Returns a function that accounts for a path that stays in memory. A tiny gzip file can list gigabytes of paths. */
-function createPathBudget(subject: string, leftBytes: number): (path: string) => void {
-  return (path) => {
-    leftBytes -= 128 + 4 * path.length;
+function createPathBudget(subject: string, leftBytes: number): (path: string, moreBytes?: number) => void {
+  return (path, moreBytes = 0) => {
+    leftBytes -= 128 + 4 * path.length + moreBytes;
     if (leftBytes < 0) throw new RangeError(`tar: there are too many ${subject}, or their paths are too long`);
   };
 }
 
 /** Does not follow symlinks. Reading an entry rejects if its file has changed. */
-export function readDirectoryEntries(root: string, onSkip: OnSkip): Iterable<DirectoryEntry> {
+export function readDirectoryEntries(
+  root: string,
+  onSkip: OnSkip,
+  { readsAttributes = false } = {},
+): Iterable<DirectoryEntry> {
   const namesByInode = new Map<string, string>();
   const countPath = createPathBudget("hard links", defaultMemoryBytesMax);
   function* visit(name: string): Iterable<DirectoryEntry> {
     const path = join(root, requireUtf8(name));
     const stats = fs.lstatSync(path, { bigint: true });
     const owner = { uid: Number(stats.uid), gid: Number(stats.gid) };
-    const common = { name, ...owner, mode: Number(stats.mode) & 0o7777, mtime: Number(stats.mtimeMs / 1000n) };
+    const common = {
+      name,
+      ...owner,
+      mode: Number(stats.mode) & 0o7777,
+      mtime: Number(stats.mtimeMs / 1000n),
+      attributes: noAttributes,
+    };
+    const attributes = () => (readsAttributes ? readAttributes(path, (each) => onSkip(name, each)) : noAttributes);
     if (stats.isSymbolicLink()) return yield { ...common, type: "symlink", target: requireUtf8(fs.readlinkSync(path)) };
     if (stats.isFile()) {
       const target = stats.nlink > 1 ? namesByInode.getOrInsert(`${stats.dev} ${stats.ino}`, name) : name;
       if (target !== name) return yield { ...common, type: "hardlink", target };
       if (stats.nlink > 1) countPath(name);
-      return yield { ...common, type: "file", size: Number(stats.size), read: () => readUnchanged(path, stats) };
+      return yield {
+        ...common,
+        attributes: attributes(),
+        type: "file",
+        size: Number(stats.size),
+        read: () => readUnchanged(path, stats),
+      };
     }
     if (!stats.isDirectory()) return onSkip(name);
-    yield { ...common, type: "directory" };
+    yield { ...common, attributes: attributes(), type: "directory" };
     for (const child of fs.readdirSync(path).sort()) yield* visit(posix.join(name, child));
   }
   return visit(".");
@@ -71,7 +94,10 @@ export async function* readUntrustedEntries(
   let isEmpty = true;
   for await (const { entry, content, sparse } of readTar(archive, { requiresEndMarker: true })) {
     const { type, mode, uid, gid, mtime, size, linkName } = entry;
-    const common = { name: relativeNameOf(entry.name), mode, uid, gid, mtime };
+    const name = relativeNameOf(entry.name);
+    const hasOwn = type === "file" || type === "directory";
+    const attributes = hasOwn ? attributesOfEntry(entry, (each) => onSkip(name, each)) : noAttributes;
+    const common = { name, mode, uid, gid, mtime, attributes };
     if (common.name === "." && type !== "directory") throw new RangeError("tar: the root is not a directory");
     isEmpty = false;
     if (type === "directory") yield { ...common, type };
@@ -102,6 +128,8 @@ function requireUtf8(name: string): string {
 export interface ExtractDirectoryOptions {
   /** Called before disk space is used. It throws to enforce a limit. */
   readonly reserve: (bytes: number) => void;
+  /** Called for each extended attribute that cannot be set. */
+  readonly onSkip?: OnSkip;
   /** Flushes each file. It is faster to flush the whole file system afterwards, where that is possible. */
   readonly syncs?: boolean;
   /** Limits the list of directories, which is kept in memory. */
@@ -121,7 +149,7 @@ const inWholeBlocks = (bytes: number): number => Math.ceil(bytes / diskBlockByte
 export async function extractDirectory(
   entries: AsyncIterable<DirectoryEntry>,
   root: string,
-  { reserve, syncs = false, memoryBytesMax = defaultMemoryBytesMax }: ExtractDirectoryOptions,
+  { reserve, onSkip = () => {}, syncs = false, memoryBytesMax = defaultMemoryBytesMax }: ExtractDirectoryOptions,
 ): Promise<void> {
   /** Parents come first. Attributes are applied last, because a new entry changes its directory's time. */
   const directories = new Map<string, DirectoryEntry | undefined>([[join(root, "."), undefined]]);
@@ -139,7 +167,9 @@ export async function extractDirectory(
   };
   for await (const entry of entries) {
     const path = join(root, entry.name);
-    reserve(entryBytes);
+    const attributeBytes = bytesOf(entry.attributes);
+    reserve(entryBytes + attributeBytes);
+    if (entry.type === "directory" && attributeBytes > 0) countPath("", attributeBytes);
     makeDirectory(entry.type === "directory" ? path : dirname(path));
     if (entry.type === "directory") directories.set(path, entry);
     else if (entry.type === "hardlink") {
@@ -153,12 +183,12 @@ export async function extractDirectory(
         if (Buffer.byteLength(entry.target) > inlineTargetBytesMax) reserve(diskBlockBytes);
         fs.symlinkSync(entry.target, path);
       }
-      setAttributes(path, entry);
+      setAttributes(path, entry, onSkip);
     }
   }
   for (const [path, entry] of [...directories].reverse()) {
     if (syncs) syncDirectorySync(path);
-    if (entry) setAttributes(path, entry);
+    if (entry) setAttributes(path, entry, onSkip);
   }
 }
 
@@ -187,8 +217,14 @@ async function writeFile(
   }
 }
 
-function setAttributes(path: string, { type, uid, gid, mode, mtime }: DirectoryEntry): void {
+/** A new owner removes a file's capabilities, and a read-only mode keeps a user from setting attributes. */
+function setAttributes(
+  path: string,
+  { name, type, uid, gid, mode, mtime, attributes }: DirectoryEntry,
+  onSkip: OnSkip,
+): void {
   if (process.getuid?.() === 0) fs.lchownSync(path, uid, gid);
+  writeAttributes(path, attributes, (each) => onSkip(name, each));
   fs.lutimesSync(path, mtime, mtime);
   if (type !== "symlink") fs.chmodSync(path, mode);
 }

@@ -37,6 +37,8 @@ export interface TarHeader {
 
 export interface TarEntry extends TarHeader {
   readonly extendedAttributes: ReadonlyMap<string, Uint8Array>;
+  /** The types of the ACLs that the entry has in text form, such as `access`. */
+  readonly textAcls: readonly string[];
 }
 
 const types = lookupTable<EntryType>({
@@ -137,6 +139,7 @@ export function applyExtensions(header: TarHeader, extensions: TarExtensions): T
     gid: number("gid", header.gid),
     mtime: number("mtime", header.mtime),
     extendedAttributes: new Map(attributes),
+    textAcls: ["access", "default", "ace"].filter((type) => /:[^:,\n]+:/.test(text(`SCHILY.acl.${type}`) ?? "")),
   };
 }
 

@@ -1,1 +1,2 @@
 export { extractDirectory, readDirectoryEntries, readUntrustedEntries } from "./directory.ts";
+export { SkippedAttributes } from "./attributes.ts";

@@ -16,6 +16,8 @@ interface Origin {
   readonly gid?: number;
   /** Whole seconds since the epoch. */
   readonly mtime?: number;
+  /** Extended attributes, by name. */
+  readonly attributes?: ReadonlyMap<string, Uint8Array>;
 }
 
 export const fileEntry = (name: string, mode: number, content: Uint8Array): NewTarEntry => ({
@@ -50,27 +52,29 @@ function* headersOf(entry: NewTarEntry): Iterable<Uint8Array> {
   const { name, mode, uid = 0, gid = 0, mtime = 0 } = entry;
   const size = entry.type === "file" ? entry.size : 0;
   const target = "target" in entry ? entry.target : "";
-  const records = encode(
-    (encode(name).length > 100 ? paxRecord("path", name) : "") +
-      (encode(target).length > 100 ? paxRecord("linkpath", target) : "") +
-      (size > sizeMax ? paxRecord("size", String(size)) : "") +
-      (uid > idMax ? paxRecord("uid", String(uid)) : "") +
-      (gid > idMax ? paxRecord("gid", String(gid)) : ""),
-  );
+  const records: Uint8Array[] = [];
+  if (encode(name).length > 100) records.push(paxRecord("path", encode(name)));
+  if (encode(target).length > 100) records.push(paxRecord("linkpath", encode(target)));
+  if (size > sizeMax) records.push(paxRecord("size", encode(String(size))));
+  if (uid > idMax) records.push(paxRecord("uid", encode(String(uid))));
+  if (gid > idMax) records.push(paxRecord("gid", encode(String(gid))));
+  for (const [key, value] of entry.attributes ?? [])
+    records.push(paxRecord(`SCHILY.xattr.${key.replaceAll(/[%=]/g, encodeURIComponent)}`, value));
   if (records.length > 0) {
-    yield headerOf({ flag: "x", name: "PaxHeader", mode: 0o644, size: records.length, target: "" });
-    yield records;
-    yield new Uint8Array(paddedSize(records.length) - records.length);
+    const length = records.reduce((sum, record) => sum + record.length, 0);
+    yield headerOf({ flag: "x", name: "PaxHeader", mode: 0o644, size: length, target: "" });
+    yield* records;
+    yield new Uint8Array(paddedSize(length) - length);
   }
   const origin = { uid: Math.min(uid, idMax), gid: Math.min(gid, idMax), mtime: Math.max(0, mtime) };
   yield headerOf({ flag: typeFlags[entry.type], name, mode, size: size > sizeMax ? 0 : size, target, ...origin });
 }
 
 /** The length prefix includes its own digits. */
-function paxRecord(key: string, value: string): string {
-  const rest = ` ${key}=${value}\n`;
-  const bytes = encode(rest).length;
-  return `${bytes + String(bytes + String(bytes).length).length}${rest}`;
+function paxRecord(key: string, value: Uint8Array): Uint8Array {
+  const bytes = encode(` ${key}=\n`).length + value.length;
+  const length = bytes + String(bytes + String(bytes).length).length;
+  return Uint8Array.from([...encode(`${length} ${key}=`), ...value, 0x0a]);
 }
 
 interface Fields extends Origin {

@@ -66,7 +66,7 @@ async function exportVolume(
     bytes = await transfer;
   }
   const entries = readUntrustedEntries(download(), () => {
-    throw new Error("the node has sent a device; do not trust it");
+    throw new Error("the node has sent a device or a privileged attribute; do not trust it");
   });
   const dockerVolume = dockerVolumeNameOf(destination);
   try {
@@ -110,7 +110,11 @@ async function writeLocalPath(io: Io, path: string, entries: Entries): Promise<v
       await syncFile(staged);
     } else {
       mkdirSync(staged);
-      await extractDirectory(withoutPrivileges(io, entries), staged, { reserve, syncs: true });
+      const lost = new Set<string>();
+      const onSkip = () => void lost.add("extended attributes");
+      await extractDirectory(withoutPrivileges(entries, lost), staged, { reserve, onSkip, syncs: true });
+      for (const what of lost)
+        io.error(`Warning: the files' ${what} were not kept; to keep them, export to an archive\n`);
     }
     if (existing) moveEntries(staged, path);
     else renameDurablySync(staged, path);
@@ -132,15 +136,15 @@ function moveEntries(from: string, to: string): void {
   syncDirectorySync(to);
 }
 
-/** A container must not be able to put a setuid program on this machine. Warns about what a directory loses. */
-async function* withoutPrivileges(io: Io, entries: Entries): Entries {
-  const lost = new Set<string>();
+/** A container must not be able to put a privileged program on this machine. Adds to `lost` what a directory loses. */
+async function* withoutPrivileges(entries: Entries, lost: Set<string>): Entries {
   for await (const entry of entries) {
     const mode = entry.type === "file" ? entry.mode & ~0o6000 : entry.mode;
     if (mode !== entry.mode) lost.add("setuid and setgid bits");
     if (![0, entry.uid].includes(process.getuid?.() ?? -1)) lost.add("owners");
+    const attributes = new Map(entry.attributes);
+    if (attributes.delete("security.capability")) lost.add("capabilities");
     // A volume's root is open to all users only because its parent on the node is closed to them.
-    yield { ...entry, mode: entry.name === "." ? mode & ~process.umask() : mode };
+    yield { ...entry, attributes, mode: entry.name === "." ? mode & ~process.umask() : mode };
   }
-  for (const what of lost) io.error(`Warning: the files' ${what} were not kept; to keep them, export to an archive\n`);
 }

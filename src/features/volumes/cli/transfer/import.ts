@@ -23,7 +23,7 @@ import {
 import { oneLine } from "#cli/output/index.ts";
 import { errorMessage, formatBytes, sleep } from "#lib/base/index.ts";
 import { writeTar } from "#lib/tar/index.ts";
-import { readDirectoryEntries } from "#lib/tar/io.ts";
+import { readDirectoryEntries, SkippedAttributes } from "#lib/tar/io.ts";
 import { dockerVolumeNameOf, readDockerVolume } from "./docker-volume.ts";
 import { mountVolume } from "./mounted-volume.ts";
 
@@ -31,8 +31,8 @@ const syntax = defineCommand(
   "import <claim> <source>",
   "copy a directory, archive or Docker volume to a claim",
   "Replace the files of a claim, which is created if it is missing. SOURCE is a directory, a tar archive with or " +
-    "without gzip, - for an archive on standard input, or docker:VOLUME. Owners, modes, links and times are kept. " +
-    "No pod may use the claim, and a failed import leaves its old files.",
+    "without gzip, - for an archive on standard input, or docker:VOLUME. Owners, modes, links, times and " +
+    "extended attributes are kept. No pod may use the claim, and a failed import leaves its old files.",
 )
   .option("--size <size>", "size of a new claim (default: 10Gi), or a larger size for an existing one")
   .option("--node <node>", "node for a new volume (default: the node of the namespace's other volumes)")
@@ -140,8 +140,18 @@ async function openSource(io: Io, source: string, cleanup: AsyncDisposableStack)
   if (dockerVolume !== undefined) return readDockerVolume(dockerVolume, cleanup);
   if (!statSync(source).isDirectory())
     return { [Symbol.asyncIterator]: () => createReadStream(source)[Symbol.asyncIterator]() };
-  const onSkip = (name: string) => io.error(`Warning: skipped the device, socket or named pipe ${oneLine(name)}\n`);
-  return writeTar(readDirectoryEntries(realpathSync(source), onSkip));
+  return readDirectory(io, realpathSync(source));
+}
+
+async function* readDirectory(io: Io, path: string): AsyncIterable<Uint8Array> {
+  const skipped = new SkippedAttributes();
+  const onSkip = (name: string, attribute?: string): void => {
+    if (attribute === undefined) io.error(`Warning: skipped the device, socket or named pipe ${oneLine(name)}\n`);
+    else skipped.add(attribute);
+  };
+  yield* writeTar(readDirectoryEntries(path, onSkip, { readsAttributes: true }));
+  const warning = skipped.describe();
+  if (warning) io.error(`Warning: ${oneLine(warning)}\n`);
 }
 
 /** Creates the namespace too, as the project's first `up` would. */

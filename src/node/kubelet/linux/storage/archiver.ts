@@ -7,40 +7,40 @@ import { type DiskReserve, errorMessage, formatBytes } from "#lib/base/index.ts"
 import { createDiskGuard } from "#lib/base/io.ts";
 import { changeRoot } from "#lib/linux/io.ts";
 import { writeTar } from "#lib/tar/index.ts";
-import { extractDirectory, readDirectoryEntries, readUntrustedEntries } from "#lib/tar/io.ts";
+import { extractDirectory, readDirectoryEntries, readUntrustedEntries, SkippedAttributes } from "#lib/tar/io.ts";
 import type { VolumeArchiveRequest } from "../../storage/storage-host.ts";
 import { replaceLocalVolume } from "./local-disk.ts";
+
+type OnSkip = (name: string, attribute?: string) => void;
 
 export async function runArchiver(parameters: string): Promise<void> {
   const [request, reserves] = JSON.parse(parameters) as [VolumeArchiveRequest, readonly DiskReserve[]];
   let skipped = 0;
-  const onSkip = () => void skipped++;
+  const attributes = new SkippedAttributes();
+  const onSkip: OnSkip = (_, attribute) => (attribute === undefined ? void skipped++ : attributes.add(attribute));
   try {
     await (request.direction === "export"
       ? exportVolume(request.path, onSkip)
       : importVolume(request, reserves, onSkip));
     if (request.setAside) writeSync(1, `${basename(request.setAside.path)}\n`);
-    if (skipped > 0) writeSync(2, `skipped devices, sockets or named pipes: ${skipped}\n`);
+    const warnings = [skipped > 0 && `skipped devices, sockets or named pipes: ${skipped}`, attributes.describe()];
+    if (warnings.some(Boolean)) writeSync(2, `${warnings.filter(Boolean).join("; ")}\n`);
   } catch (error) {
     writeSync(2, `${errorMessage(error).slice(0, 1000)}\n`);
     process.exit(1);
   }
 }
 
-async function exportVolume(path: string, onSkip: () => void): Promise<void> {
+async function exportVolume(path: string, onSkip: OnSkip): Promise<void> {
   const { stdout } = process;
   // Even if a container did swap a directory for a symlink during the export, it could not read the host's files.
   const isConfined = process.getuid!() === 0;
   if (isConfined) changeRoot(path);
-  for await (const chunk of writeTar(readDirectoryEntries(isConfined ? "/" : path, onSkip)))
+  for await (const chunk of writeTar(readDirectoryEntries(isConfined ? "/" : path, onSkip, { readsAttributes: true })))
     await new Promise<void>((resolve, reject) => stdout.write(chunk, (error) => (error ? reject(error) : resolve())));
 }
 
-function importVolume(
-  request: VolumeArchiveRequest,
-  reserves: readonly DiskReserve[],
-  onSkip: () => void,
-): Promise<void> {
+function importVolume(request: VolumeArchiveRequest, reserves: readonly DiskReserve[], onSkip: OnSkip): Promise<void> {
   const { path, capacityBytes } = request;
   // A volume with a project quota reports that quota, and not its disk.
   const checkDisk = createDiskGuard(dirname(path), reserves);
@@ -59,7 +59,7 @@ function importVolume(
     }
   }
   return replaceLocalVolume(request, (directory) =>
-    extractDirectory(readUntrustedEntries(input(), onSkip), directory, { reserve: limitTo(capacityBytes) }),
+    extractDirectory(readUntrustedEntries(input(), onSkip), directory, { reserve: limitTo(capacityBytes), onSkip }),
   );
 }
 
