@@ -169,6 +169,10 @@ async function continueBackups({ site, recording }: Subject): Promise<void> {
   });
   for (const name of recording.backups) expect(await site.agent("backup verify", name)).toContain("intact");
 
+  // The first release has left its bind mounts undecided, with which no backup is complete.
+  const { stdout } = await site.run([agentPath, "status", "-o", "json"]);
+  for (const { code, parameters } of withConsequences<RootCauseProblem>(JSON.parse(stdout).problems))
+    if (code === "VolumeNotInBackup") await site.agent("volume include", String(parameters["source"]));
   await site.agent("backup create --to", paths.backups);
   const added = (await completed()).find((name) => !recording.backups.includes(name))!;
   const listed = await site.agent(`backup list --from ${paths.backups} --password-file ${paths.password}`);

@@ -223,6 +223,7 @@ async function backUpAndDestroy(directory: string): Promise<void> {
   await cluster.must(["label", "moons", "--all", "checked=true", "-n", "lab"]);
 
   writeFileSync(join(directory, "key"), "correct horse battery staple\n");
+  await agent("volume", "exclude", "lab/archive");
   await agent("backup", "create", "--to", join(directory, "backups"), "--password-file", join(directory, "key"));
   await agent("image", "save", busyboxImage, "-o", join(directory, "saved.tar"));
 }
