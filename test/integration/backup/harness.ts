@@ -29,6 +29,7 @@ import {
   type HostPathRestoreOutcome,
   type PathQuery,
   type RepositoryGrant,
+  type RepositoryQuery,
   type Restore,
   type VolumeRestoreJob,
   restores,
@@ -331,7 +332,7 @@ export class BackupCluster implements AsyncDisposable {
       return new Response("connection refused", { status: 502 });
     }
     const body: unknown = await request.json();
-    if (route === "listing") return new Response(`${JSON.stringify(this.#list(nodeName, body as RepositoryGrant))}\n`);
+    if (route === "listing") return new Response(`${JSON.stringify(this.#list(nodeName, body as RepositoryQuery))}\n`);
     if (route === "grant") {
       const grant = body as RepositoryGrant;
       this.#grants.set(grant.token, { ...grant, nodeName });
@@ -359,13 +360,13 @@ export class BackupCluster implements AsyncDisposable {
     return new Response(streamFromChunks(reports()));
   }
 
-  #list(nodeName: string, { directory, name }: RepositoryGrant) {
+  #list(nodeName: string, { directory, name, measuresRoom }: RepositoryQuery) {
     const location = nodeBackupTarget(nodeName, directory);
     const repository = this.restic.repositories.get(`${location} ${name}`);
     return {
       snapshotIds: repository?.snapshots.map(({ id }) => id) ?? [],
       dataFileCount: repository?.dataFileCount,
-      freeBytes: this.freeBytes.get(nodeName),
+      freeBytes: measuresRoom ? this.freeBytes.get(nodeName) : undefined,
     };
   }
 

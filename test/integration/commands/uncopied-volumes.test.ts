@@ -36,11 +36,13 @@ transcript("a volume without a copy is a problem until backups are scheduled or 
   const moveTo = (volumeHandle: string) =>
     change(volumes, "pv-db", { metadata: { annotations: { [localVolumeAnnotations.directory]: volumeHandle } } });
   await moveTo("replicated.pv-db");
-  const replicated = (phase: string) => ({
-    volumeReplications: [{ metadata: { name: "default.m1" }, spec: {}, status: { phase } }],
+  const replicated = (phase: string, volumes?: object[]) => ({
+    volumeReplications: [{ metadata: { name: "default.m1" }, spec: {}, status: { phase, volumes } }],
   });
   expect((await findProblem(replicated("Current")))?.detail).toBe("default/cache");
   expect((await findProblem(replicated("Unprotected")))?.detail).toBe("default/cache, default/db");
+  const beside = replicated("Unprotected", [{ name: "pv-db", phase: "Current" }]);
+  expect((await findProblem(beside))?.detail).toBe("default/cache");
 
   await run("volume exclude default/cache");
   expect((await findProblem())?.detail).toBe("default/db");

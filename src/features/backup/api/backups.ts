@@ -237,6 +237,12 @@ export interface RepositoryGrant {
   readonly access: RepositoryAccess;
 }
 
+/** Asks a kubelet for the files of a repository that it hosts. */
+export interface RepositoryQuery extends Pick<RepositoryGrant, "directory" | "name"> {
+  /** Also asks for `freeBytes`, which can take long. */
+  readonly measuresRoom?: boolean | undefined;
+}
+
 /** Tells a kubelet to keep the damaged files of a repository that it hosts. */
 export interface KeepDamagedFilesJob extends Pick<RepositoryGrant, "directory" | "name"> {
   readonly files: readonly DamagedFile[];

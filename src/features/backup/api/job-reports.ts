@@ -15,7 +15,7 @@ export type BackupJobFailure = Infer<typeof backupJobFailureSchema>;
 export const repositoryListingSchema = v.object({
   snapshotIds: v.array(v.string()),
   dataFileCount: v.optional(v.pipe(v.number(), v.integer())),
-  /** What can be written to its disk before pods are evicted. */
+  /** What can be written to its disk before pods are evicted, once the files of deleted claims are freed. */
   freeBytes: v.optional(v.number()),
 });
 export type RepositoryListing = Infer<typeof repositoryListingSchema>;

@@ -7,6 +7,7 @@ import type {
   KeepDamagedFilesJob,
   PathQuery,
   RepositoryGrant,
+  RepositoryQuery,
   VolumeBackupJob,
   VolumeRestoreJob,
 } from "./backups.ts";
@@ -37,5 +38,5 @@ export const backupJobRoutes = {
 
 export const repositoryHostRoutes = {
   grant: post("/backups/grant", opaqueObject<RepositoryGrant>(), completion),
-  list: post("/backups/listing", opaqueObject<Pick<RepositoryGrant, "directory" | "name">>(), repositoryListingSchema),
+  list: post("/backups/listing", opaqueObject<RepositoryQuery>(), repositoryListingSchema),
 };

@@ -14,10 +14,8 @@ export function backupKubeletExtension({ config, paths, nodeAuthorities, reachNo
     restic: createRestic({ directory, agentCommand: agentCommand(), nodeAuthorities, reachNode, diskReserves }),
     serve: (request, path, repository) =>
       serveRepository(request, path, { ...repository, diskReserves: diskReserves() }),
-    list: async (path) => ({
-      ...(await listRepository(path)),
-      freeBytes: await repositoryFreeBytes(path, diskReserves()),
-    }),
+    list: listRepository,
+    freeBytesOf: (path) => repositoryFreeBytes(path, diskReserves()),
     keepDamaged: keepDamagedFiles,
     repositoriesDir: paths.keptBackups,
     pendingHostPaths: () => readPendingHostPaths(paths.pendingRestore),

@@ -16,6 +16,7 @@ import {
   repositoryHostOf,
   type RepositoryGrant,
   type RepositoryListing,
+  type RepositoryQuery,
   repositoryUrl,
 } from "../api/backups.ts";
 import {
@@ -368,9 +369,9 @@ export async function runKubeletJob<Job extends object, Result>(
 export function listHostedRepository(
   context: BackupContext,
   nodeName: string,
-  { directory, name }: Pick<RepositoryGrant, "directory" | "name">,
+  query: RepositoryQuery,
 ): Promise<RepositoryListing> {
-  const listing = callKubelet(context, nodeName, repositoryHostRoutes.list, { directory, name });
+  const listing = callKubelet(context, nodeName, repositoryHostRoutes.list, query);
   return listing.catch(asUnreachable(context.signal, nodeName));
 }
 

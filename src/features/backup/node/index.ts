@@ -12,6 +12,8 @@ export interface BackupExtensionOptions {
   readonly restic: Restic;
   readonly serve: ServeRepository;
   readonly list: ListRepository;
+  /** Returns what can be written to the directory before pods are evicted, or undefined if that is unknown. */
+  readonly freeBytesOf: (directory: string) => Promise<number | undefined>;
   readonly keepDamaged: KeepDamagedFiles;
   /** Directory that holds other nodes' repositories. */
   readonly repositoriesDir: string;
@@ -20,7 +22,7 @@ export interface BackupExtensionOptions {
 }
 
 export function backupExtension(options: BackupExtensionOptions): KubeletExtension {
-  const { restic, serve, list, keepDamaged, repositoriesDir, pendingHostPaths } = options;
+  const { restic, serve, list, freeBytesOf, keepDamaged, repositoriesDir, pendingHostPaths } = options;
   return {
     routes(kubelet, router) {
       const { host, directory: kubeletDir, paths } = kubelet;
@@ -29,6 +31,12 @@ export function backupExtension(options: BackupExtensionOptions): KubeletExtensi
         serve,
         measure: (volumes, signal) => measureVolumes(kubelet, volumes, signal),
         probe: (directory = repositoriesDir) => host.storage.findBrokenMounts([directory]),
+        async roomIn(directory = repositoriesDir) {
+          const freeBytes = await freeBytesOf(directory);
+          return freeBytes === undefined
+            ? undefined
+            : freeBytes + (await kubelet.localVolumes.deletedBytesOn(directory));
+        },
         kept: new HostedRepositories({ clock, list, keepDamaged, directory: repositoriesDir }),
         hostPaths: new HostPathRestores({ host, paths, restic, kubeletDir }),
         volumes: new VolumeBackups({ ...kubelet, clock, restic, volumes: new PointInTimeVolumeCopies(kubelet) }),

@@ -16,6 +16,8 @@ export interface NodeBackups {
   readonly volumes: VolumeBackups;
   readonly hostPaths: HostPathRestores;
   readonly measure: (volumes: readonly VolumeToBackUp[], signal: AbortSignal) => Promise<number[]>;
+  /** Counts the files of deleted claims as free, because they make way for a backup. */
+  readonly roomIn: (directory: string | undefined) => Promise<number | undefined>;
   readonly kept: HostedRepositories;
   readonly serve: ServeRepository;
   /** Rejects if a backup directory is on a mount that hangs. Serving it would block the whole kubelet. */
@@ -27,7 +29,7 @@ const reportMs = 2_000;
 
 export function serveBackups(
   clock: Clock,
-  { volumes, hostPaths, measure, kept, serve, probe }: NodeBackups,
+  { volumes, hostPaths, measure, roomIn, kept, serve, probe }: NodeBackups,
   router: KubeletRouter,
 ): void {
   const serveJob = <Job extends object, Result>(
@@ -52,9 +54,10 @@ export function serveBackups(
     kept.grant(grant);
     return true;
   });
-  router.serve(repositoryHostRoutes.list, async (location) => {
-    await probe(location.directory);
-    return kept.list(location);
+  router.serve(repositoryHostRoutes.list, async (query) => {
+    await probe(query.directory);
+    const listing = await kept.list(query);
+    return query.measuresRoom ? { ...listing, freeBytes: await roomIn(query.directory) } : listing;
   });
   // The token is sent as the basic auth password. restic gets no client certificate, because it follows redirects,
   // and a hostile repository host could make it present the certificate to another kubelet.

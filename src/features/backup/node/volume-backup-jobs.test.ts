@@ -87,6 +87,7 @@ function start(hooks: Record<string, string> = {}) {
     localVolumes: {
       pathOf: (kind: string, name: string) => `/${kind}/${name}`,
       temporaryPathOf: (name: string, purpose: string) => `/staging/${purpose}-${name}`,
+      deletedBytesOn: async () => 30,
       resolveSources: async (sources: unknown) => sources,
       copyTogether: async (directories: unknown, writers: unknown[]) =>
         note("copy", directories, `${writers.length} writers`),
@@ -105,6 +106,7 @@ function start(hooks: Record<string, string> = {}) {
   const options = {
     restic: { open },
     repositoriesDir: "/kept",
+    freeBytesOf: async () => 12,
     list: recorded("list", () => "listing"),
     serve: (_: Request, ...args: unknown[]) => args,
   };
@@ -250,6 +252,10 @@ describe("a hosted repository", () => {
       await expect(start().call("grant", { ...grant, ...invalid })).rejects.toThrow("invalid repository");
     },
   );
+
+  test("has the room that the files of deleted claims take", async () => {
+    expect<unknown>(await start().call("listing", { ...grant, measuresRoom: true })).toMatchObject({ freeBytes: 42 });
+  });
 
   test("is probed first, and listed once for concurrent requests", async () => {
     const { call, calls } = start();

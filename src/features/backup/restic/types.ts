@@ -117,11 +117,9 @@ export interface ServedRepository {
 export type ServeRepository = (request: Request, path: string, repository: ServedRepository) => Promise<Response>;
 
 /** Lists the files of the repository in a directory. Needs no password. */
-export type ListRepository = (directory: string) => Promise<{
-  readonly snapshotIds: readonly string[];
-  readonly dataFileCount?: number;
-  readonly freeBytes?: number | undefined;
-}>;
+export type ListRepository = (
+  directory: string,
+) => Promise<{ readonly snapshotIds: readonly string[]; readonly dataFileCount?: number }>;
 
 /** Copies or moves files to the repository's `damaged` directory. Skips any file whose content matches its name. */
 export type KeepDamagedFiles = (

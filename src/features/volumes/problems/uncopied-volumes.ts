@@ -1,7 +1,8 @@
 /** Reports the volumes that exist only once, until someone has decided whether the cluster gets backups. */
 import { keyOf, localVolumeAnnotations, parseTime } from "#api/index.ts";
 import type { RuleContext } from "#api/problems/index.ts";
-import { replicationNameOfVolume } from "#features/replication/api/volume-replication.ts";
+import type { PersistentVolume } from "#api/types/core.v1.ts";
+import { replicationFor, replicationNameOfVolume } from "#features/replication/api/volume-replication.ts";
 import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { type BackupSource, latestCopyOf } from "#features/backup/api/backup-sources.ts";
 import {
@@ -24,13 +25,14 @@ export function* uncopiedVolumeProblems(state: VolumeState, { nowMs }: RuleConte
   if (system?.metadata.annotations?.[backupsDeclinedAnnotation] !== undefined) return;
 
   const copies = latestVolumeCopies(backups);
-  const withStandby = new Set<string | undefined>(
-    volumeReplications
-      .filter(({ status }) => status && status.phase !== "Seeding" && status.phase !== "Unprotected")
-      .map(({ metadata }) => metadata.name),
-  );
+  const replications = new Map(volumeReplications.map((each) => [each.metadata.name, each]));
+  const hasStandby = (volume: PersistentVolume): boolean => {
+    const replication = replications.get(replicationNameOfVolume(volume) ?? "");
+    const phase = replication && replicationFor(replication, volume.metadata.name).status?.phase;
+    return phase !== undefined && phase !== "Seeding" && phase !== "Unprotected";
+  };
   const hasCopy = ({ name, volume }: BackupSource): boolean =>
-    volume ? !!latestCopyOf(volume, copies) || withStandby.has(replicationNameOfVolume(volume)) : copies.has(name);
+    volume ? !!latestCopyOf(volume, copies) || hasStandby(volume) : copies.has(name);
   // If only one namespace was listed, the labels of claims in other namespaces are unknown.
   const claims = new Set(state.persistentVolumeClaims?.map(keyOf));
   const isInUse = ({ id, volume, pods }: BackupSource): boolean =>

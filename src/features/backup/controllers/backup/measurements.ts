@@ -35,7 +35,8 @@ export async function measureLocations(
   const measure = async (location: string): Promise<void> => {
     const host = repositoryHostOf(location);
     if (host === undefined) return;
-    const listing = await listHostedRepository(context, host.nodeName, { ...host, name: clusterRepository });
+    const query = { directory: host.directory, name: clusterRepository, measuresRoom: true };
+    const listing = await listHostedRepository(context, host.nodeName, query);
     if (listing.freeBytes !== undefined) freeBytes.set(location, listing.freeBytes);
   };
   await Promise.allSettled(Array.from(locations, measure));
