@@ -554,10 +554,7 @@ export class ClusterImages {
       world.log.warn("renamed the copy of a loaded image that the cluster no longer knows", { reference, name });
     };
     const id = imageNamespaceOf(reference) && images.tags().get(reference)?.id;
-    const heirs = id && !this.has(reference) ? this.#heirsOf(reference, id) : [];
-    const handOver = heirs.map((name) => this.#names.run(name, () => this.#copyIfMissing(name)));
-    const run = () => this.#names.run(reference, work);
-    void (heirs.length === 0 ? run() : Promise.all(handOver).then(run))
+    void this.#afterHandOver(reference, work)
       .then(() => (id ? this.#dropUnusedBlobs(id) : undefined))
       .catch((error: unknown) => {
         world.log.warn("failed to update an image, will retry when a pod needs it", { reference, error });
@@ -565,14 +562,19 @@ export class ClusterImages {
       .then(() => this.#replicator?.check());
   }
 
-  /** Deleting or undeleting a namespace renames its images. The new names must hold the files before the old ones go. */
-  #heirsOf(reference: string, id: string): readonly string[] {
+  /**
+   * Runs `work`, which may remove the name, under its lock. Deleting or undeleting a namespace renames its images, and
+   * the new names must hold the files first.
+   */
+  #afterHandOver(reference: string, work: () => Promise<void>): Promise<void> {
     const isKept = (name: string) => imageKeeperOf(name) !== undefined;
-    return this.#ownEntries().flatMap(({ spec }) =>
-      spec.id === id && imageNamespaceOf(spec.reference) && isKept(spec.reference) !== isKept(reference)
-        ? spec.reference
-        : [],
-    );
+    const id = imageNamespaceOf(reference) && !this.has(reference) && this.#options.images.tags().get(reference)?.id;
+    const handOvers = (id ? this.#ownEntries() : [])
+      .filter(({ spec }) => spec.id === id && imageNamespaceOf(spec.reference))
+      .filter(({ spec }) => isKept(spec.reference) !== isKept(reference))
+      .map(({ spec }) => this.#names.run(spec.reference, () => this.#copyIfMissing(spec.reference)));
+    const run = () => this.#names.run(reference, work);
+    return handOvers.length === 0 ? run() : Promise.all(handOvers).then(run);
   }
 
   /** The node that loaded an image keeps a tag whose ClusterImage was deleted, but only until the image is collected. */
@@ -586,9 +588,9 @@ export class ClusterImages {
         const local = images.tags().get(tag);
         if (local?.id === id && local.isLoaded && !this.has(tag)) await this.#removeOrReport(tag);
       };
-      void this.#names
-        .run(tag, drop)
-        .catch((error: unknown) => world.log.warn("failed to remove an image", { tag, error }));
+      void this.#afterHandOver(tag, drop).catch((error: unknown) =>
+        world.log.warn("failed to remove an image", { tag, error }),
+      );
     }
   }
 

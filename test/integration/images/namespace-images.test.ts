@@ -103,6 +103,7 @@ describe.skipIf(cannotRun(noRoot))("namespace images", () => {
       const entries = (await administrator.list(clusterImages)).items.filter(({ spec }) =>
         spec.reference.includes("undone"),
       );
+      await until(() => entries.every(({ spec }) => node("s1").images.tags().has(spec.reference)));
       // The replicators would copy to the new names by themselves, if they were fast enough.
       using _stalled = spyOn(ImageReplicator.prototype, "check").mockReturnValue();
       for (const { metadata, spec } of entries) {
@@ -117,6 +118,9 @@ describe.skipIf(cannotRun(noRoot))("namespace images", () => {
       await until(() =>
         cluster.nodes.values().every(({ images }) => entries.every(({ spec }) => !images.tags().has(spec.reference))),
       );
+      const { images } = node("s1");
+      for (const { spec } of entries)
+        expect(await images.holds({ ...spec, reference: nameOf(spec.reference) })).toBe(true);
     }
 
     await rename((each) => keptImageNameOf(each, "1f0c"));
