@@ -110,6 +110,8 @@ export class BackupCluster implements AsyncDisposable {
   });
   /** What a kubelet measures, by the keys of `files`. */
   readonly sizes = new Map<string, number>();
+  /** The location of each backup that has counted as a copy of the encryption keys. */
+  readonly keyCopies: string[] = [];
   /** The room on the repository hosts, by node. */
   readonly freeBytes = new Map<string, number>();
   /** The room on each node for the temporary copies of one job. */
@@ -307,7 +309,8 @@ export class BackupCluster implements AsyncDisposable {
       stageState: async (backup) => {
         const path = `state/${crypto.randomUUID()}`;
         this.files.set(path, JSON.stringify(backup));
-        return { path, [Symbol.dispose]: () => this.files.delete(path) };
+        const recordKeysCopied = async () => void this.keyCopies.push(backup.spec.target.location);
+        return { path, recordKeysCopied, [Symbol.dispose]: () => this.files.delete(path) };
       },
     };
     this.#cluster = await startCluster({

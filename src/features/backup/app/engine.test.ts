@@ -79,6 +79,19 @@ test.each([
   expect(staged()).toEqual([]);
 });
 
+test("records the staged keys as copied", async () => {
+  const { engine, paths, storage } = start();
+  replaceFileSync(paths.encryptionKeys, `# comment\n${new Uint8Array(32).toBase64()}\n`);
+  using _ = spyOn(ClusterSnapshots.prototype, "save").mockImplementation(async (path = "") => {
+    replaceFileSync(path, "store");
+    return undefined as never;
+  });
+  using state = await engine.stageState(backupOf(1), new Map());
+  await state.recordKeysCopied!();
+  const { kvs } = await storage.range({ key: "/kubun/encryption/copies/", rangeEnd: "/kubun/encryption/copies0" });
+  expect(kvs.map(({ value }) => Buffer.from(value).toString())).toEqual(["copied"]);
+});
+
 test.each<[string, number, string[], unknown]>([
   ["loads images", 12, [], { names: ["abab"], skipped: [] }],
   ["needs space for the archive", 1, [], expect.stringContaining("not enough disk space on m1 for the images: ")],
