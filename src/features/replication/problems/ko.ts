@@ -18,7 +18,7 @@ export const replicationProblemsKorean: Readonly<Record<keyof typeof replication
       "메시지에 나온 원인을 해결하세요. 자동 장애 조치에는 노드 세 개와, 대기 노드에 파드를 실행할 여유가 필요합니다.",
   },
   FailoverStalled: {
-    what: "{node}에서 {standby}(으)로의 볼륨 장애 조치가 끝나지 않아, 파드가 시작되지 않습니다.",
+    what: "{node} 노드에서 {standby} 노드로 가는 볼륨 장애 조치가 끝나지 않아, 파드가 시작되지 않습니다.",
     remedy:
       "메시지에 나온 원인을 해결하면 kubun이 이어서 진행합니다. 메시지가 없다면 파드가 멈추거나 마지막 쓰기가 복사되기를 기다리는 중입니다.",
   },

@@ -151,7 +151,7 @@ export async function planRestore(io: Io, argument: string, options: Options): P
     describe: () => ({ text, data }),
     async apply(print) {
       const nowMs = Date.now();
-      const kept = await describeReplacedFiles(client, volume, { nowMs });
+      const kept = isSwitched ? undefined : await describeReplacedFiles(client, volume, { nowMs });
       const { nodeName, directory: name, annotations } = location;
       const change = { volume, from: record.current, to: `${nodeName}/${name}`, nowMs, kept, annotations };
       const pods = await switchVolumes(client, holder, [change], () => false);
