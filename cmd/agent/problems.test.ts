@@ -432,18 +432,21 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   VolumeRewound: rewound("restore 2026-01-01T20:36:00Z"),
   VolumeFailedOver: rewound("failover 2026-01-01T20:36:00Z"),
   IdleVolumeFailedOver: rewound("idle-failover 2026-01-01T20:36:00Z"),
-  VolumeConflict: disks([{ kind: "localVolumes", name: "pvc-0" }], {
-    persistentVolumes: [
-      withAnnotations({
-        "local.kubun.dev/moving": "kubun.dev/conflict",
-        "local.kubun.dev/newer-directories": "n1/pvc-0",
-        "local.kubun.dev/history": JSON.stringify({
-          epochs: [],
-          former: { "n1/pvc-0": { cause: "found", dataTime: old } },
+  VolumeConflict: disks(
+    ["pvc-0", "pvc-1"].map((name) => ({ kind: "localVolumes", name })),
+    {
+      persistentVolumes: [
+        withAnnotations({
+          "local.kubun.dev/active-move": "kubun.dev/conflict",
+          "local.kubun.dev/newer-directories": "n1/pvc-0",
+          "local.kubun.dev/history": JSON.stringify({
+            epochs: [],
+            former: { "n1/pvc-0": { cause: "found", dataTime: old } },
+          }),
         }),
-      }),
-    ],
-  }),
+      ],
+    },
+  ),
   VolumeDamaged: disks([{ kind: "localVolumes", name: "pvc-1", damage: "rows" }], { persistentVolumes: [localVolume] }),
   VolumeDamagedWithCopy: disks(
     [{ kind: "localVolumes", name: "replicated.pvc-1", damage: "rows" }],

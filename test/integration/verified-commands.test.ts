@@ -133,13 +133,17 @@ describe("volumes", () => {
       spec: { nodeName: "m1", volumes: [{ name: "v", persistentVolumeClaim: { claimName: "data" } }] },
       status: { phase: "Running" },
     };
+    const bound = { ...volume, status: { phase: "Bound" } };
+    const annotations = { "local.kubun.dev/active-move": "kubun.dev/restore/" };
+    const held = { ...bound, metadata: { ...bound.metadata, annotations } };
     const restore = (...later: object[]) =>
       run("volume restore data --directory m1/pv --force --yes", {
         ...cluster,
-        "GET pv": [{ ...volume, status: { phase: "Bound" } }],
+        "GET pv": [bound, held],
+        "PATCH pv": [held, bound],
         "GET pods": [...Array.from({ length: 4 }, () => ({ items: [pod] })), ...later],
       });
-    const writes = ["PATCH data", "DELETE db"];
+    const writes = ["PATCH pv", "DELETE db", "PATCH pv", "PATCH data"];
     expect(await restore({ items: [] })).toEqual(outcome(0, "has the files of m1/pv", ...writes));
     expect(await restore()).toEqual(outcome(1, "the old files: default/db", ...writes));
   });

@@ -172,7 +172,9 @@ class World {
 
   /** Call it whenever the operation with this lock may have written. */
   async check(lock: string): Promise<void> {
-    const [old, now] = [this.#last, (this.#last = await read())];
+    const old = this.#last;
+    const now = await read();
+    this.#last = now;
     const isChoice = old.lock === "kubun.dev/conflict" && lock.startsWith("kubun.dev/restore/");
     const mayChange = old.lock === undefined || old.lock === lock || isChoice;
     if (now.lock !== old.lock && !mayChange) this.violations.push(`${lock} replaced the lock ${old.lock}`);

@@ -37,7 +37,9 @@ export function createReplicationHost(agentCommand: readonly string[]): Replicat
 
   return {
     hasBtrfs: () => poolBlocker() === undefined,
-    flush: async (path) => void (await run("sync", "--file-system", path)),
+    async flush(path) {
+      await run("sync", "--file-system", path);
+    },
     hasChanged: async (subvolume, snapshot) =>
       !(await exists(snapshot)) || !(await exists(subvolume)) || !isCurrentSnapshot(snapshot, subvolume),
     async ensureSubvolume(path) {

@@ -41,7 +41,7 @@ function start(users: readonly VolumeConsumer[] = [], options: Partial<LocalVolu
     host,
     events,
     freezes,
-    pool: { open: async () => {}, reserve: async () => {} },
+    pool: { open: async () => {}, fit: async () => {}, reserve: async () => {} },
     space: { admit: async () => {}, makeRoom: async () => false, deletedBytesOn: async () => 0 },
     nodeName: "n1",
     directory: "/kubelet",
@@ -217,7 +217,11 @@ test("an import keeps copies from reading its volume, but does not hold up repli
 });
 
 test("a move into the pool ends before it takes the space of the volumes in use", async () => {
-  const pool = { open: async () => {}, reserve: () => Promise.reject(new Error("the pool is full")) };
+  const pool = {
+    open: async () => {},
+    fit: async () => {},
+    reserve: () => Promise.reject(new Error("the pool is full")),
+  };
   const { volumes, host, world } = start([], { pool, reachPeer: async () => ({}) as never });
   host.storage.receiveLocal = (_, signal) => untilAborted(Promise.withResolvers<void>().promise, signal);
   const from = { nodeName: "n2", address: "192.0.2.2", port: 10250, directory: "data" };
