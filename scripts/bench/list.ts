@@ -319,6 +319,22 @@ export const benchmarks: readonly Benchmark[] = [
     ],
   },
   {
+    name: "many-volumes",
+    title: "30 replicated volumes",
+    about:
+      "Each of 30 pods on one server appends the time to its own replicated volume every second, until the server loses power. " +
+      "The pods' times have a resolution of one second. The three servers share one disk and two cores.",
+    measurements: {
+      "disk writes of the standby, MB a minute": "megabytesPerMinute",
+      "outage of the last pod, s": "lastPodSeconds",
+    },
+    goals: [
+      { title: "greatest age of a copy, s", metric: ["ageMaxSeconds"], atMost: 12 },
+      { title: "outage of the first pod, s", metric: ["firstPodSeconds"], atMost: 15 },
+      { title: "writes lost in a power cut, s", metric: ["lossSeconds"], atMost: 12 },
+    ],
+  },
+  {
     name: "backup",
     title: "Backups compared with plain restic",
     about:

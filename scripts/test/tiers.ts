@@ -105,7 +105,7 @@ export const tierRules: readonly Row[] = [
   ["test/e2e/npm-install", "full", "binary", "npm cache"],
   ["test/e2e/reboot", "full", "binary"],
   ["test/e2e/upgrade-paths", "full", "binary", "future release", "released commits"],
-  ["test/e2e/upgrade-roll", "full", "binary", "btrfs", "released commits"],
+  ["test/e2e/upgrade-{roll,volumes}", "full", "binary", "btrfs", "released commits"],
   ["test/e2e/timeline", "full", "binary"],
   ["test/e2e/alerts", "full", "binary", "alertmanager"],
   ["test/e2e/acme", "full", "binary", "pebble", "knot"],

@@ -6,24 +6,29 @@ import { describe, expect, test } from "bun:test";
 import { appendFileSync, copyFileSync, mkdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { rewindsOf } from "#api/index.ts";
+import type { Problem, RootCauseProblem } from "#api/problems/index.ts";
 import type { PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
+import { problemCatalog } from "#cmd/agent/problems.ts";
 import type { VolumeReplication } from "#features/replication/api/index.ts";
 import type { VolumeListRow } from "#features/volumes/problems/index.ts";
 import { SeededRandom } from "#lab/sim/index.ts";
 import { writeImages } from "../../compose/images.ts";
 import { eventually } from "../../support/eventually.ts";
+import { withConsequences } from "../../support/problems.ts";
 import { firstSeed } from "../../support/seed.ts";
 import { cannotRun, noBtrfs, noTool } from "../../support/skip.ts";
 import { testDirectory } from "../../support/test-directory.ts";
 import { agentPath } from "../harness.ts";
+import { busyboxImage } from "../images.ts";
 import { processes } from "../node-inspection.ts";
 import { SystemdCluster } from "../systemd-cluster.ts";
 import { noSystemd, type SystemdMachine } from "../systemd-machine.ts";
 import { skipReason, waitMs } from "./machines.ts";
 import { untilCopied } from "./replicated-machines.ts";
 
-const faultCount = 30;
+const faultCount = 60;
 const port = 8080;
+const pool = "/var/lib/kubun/kubelet/pool";
 
 const page = `<?php
 $id = (int)$_GET["id"];
@@ -86,6 +91,23 @@ class Servers extends SystemdCluster {
     return this.machines.find((each) => each.name === name)!;
   }
 
+  async problems(code: string): Promise<readonly Problem[]> {
+    const { stdout } = await this.machines.find(({ isOn }) => isOn)!.run("agent", "status", "-o", "json");
+    const { problems } = JSON.parse(stdout) as { problems: RootCauseProblem[] };
+    return withConsequences(problems).filter((each) => each.code === code);
+  }
+
+  untilProblem(code: string, name?: string): Promise<Problem> {
+    const find = async () => (await this.problems(code)).find(({ object }) => object.name === (name ?? object.name));
+    return eventually(`agent status reports ${code}`, find, waitMs, 1_000);
+  }
+
+  /** Runs the first command that the problem's remedy quotes. */
+  async carryOut(problem: Problem, flags = ""): Promise<void> {
+    const [command] = /agent [^"]+(?=")/.exec(problemCatalog.explain(problem).remedy)!;
+    await this.machines.find(({ isOn }) => isOn)!.must("sh", "-ec", `${command} ${flags}`);
+  }
+
   async untilReplicationSays(text: string): Promise<void> {
     const says = async () => (await this.cli("get", "volumereplications")).includes(text);
     await eventually(`a replication says "${text}"`, says, waitMs);
@@ -97,6 +119,8 @@ class Shop {
   readonly orders = new Map<number, number>();
   /** The most PostgreSQL servers that ran at once. */
   writersMax = 0;
+  /** For each claim that had a conflict, the time up to which its newer files were said to have all writes. */
+  readonly conflictTimes = new Map<string, number>();
   readonly #machines: Servers;
   #nextId = 1;
 
@@ -162,7 +186,11 @@ class Shop {
     for (const [name, read] of Object.entries(stores)) {
       const stored = new Set((await eventually(`${name} responds`, read, waitMs)).split("\n").map(Number));
       const claim = await machines.json<PersistentVolumeClaim>("get", "pvc", name, "-n", "shop");
-      const reportedMs = Math.min(...rewindsOf(claim).map(({ backupTime }) => Date.parse(backupTime!)));
+      const reportedMs = Math.min(
+        ...rewindsOf(claim).flatMap(({ backupTime }) => (backupTime ? Date.parse(backupTime) : [])),
+        this.conflictTimes.get(name) ?? Infinity,
+      );
+      this.conflictTimes.delete(name);
       const lost = acknowledged.filter(([id]) => !stored.has(id));
       expect(lost.filter(([, atMs]) => !mayLose || atMs < reportedMs)).toEqual([]);
       for (const [id, atMs] of lost) if (this.orders.delete(id)) lostMs.push(atMs);
@@ -178,7 +206,8 @@ class Shop {
     );
     expect(this.writersMax).toBe(1);
     for (const { state, node, directory } of await machines.json<VolumeListRow[]>("volume", "list"))
-      if (state === "NewerFiles") await machines.cli("volume", "delete", `${node}/${directory}`, "--yes");
+      if (["NewerFiles", "SetAside", "Unknown"].includes(state))
+        await machines.cli("volume", "delete", `${node}/${directory}`, "--yes");
     return lostMs.length === 0 ? 0 : (Math.max(...lostMs) - Math.min(...lostMs)) / 1000;
   }
 }
@@ -205,11 +234,44 @@ interface FaultContext {
   readonly shop: Shop;
   readonly primary: SystemdMachine;
   readonly standby: SystemdMachine;
+  /** The application's images. */
+  readonly archive: string;
 }
 
 async function untilFailedOver({ shop }: FaultContext): Promise<void> {
   await eventually("the fence stops the database", async () => databaseCount() === 0, waitMs, 100);
   await shop.untilServing();
+}
+
+/** Writes a file to the database's volume, and damages it on one node. Returns a function that checks the pod's file. */
+async function flipBit({ machines, shop }: FaultContext, machine: SystemdMachine): Promise<() => Promise<void>> {
+  const marker = `marker-${crypto.randomUUID()}`;
+  const path = "/var/lib/postgresql/data/marker";
+  await shop.exec("db", "sh", "-ec", `(echo ${marker}; head -c 1M /dev/zero) > ${path}; sync ${path}`);
+  await untilCopied(machines.cli);
+  const find = `tr '\\0' '\\n' < ${pool}.img | LC_ALL=C grep -abo ${marker} | cut -d: -f1`;
+  const flip = `printf M | dd of=${pool}.img bs=1 seek=$at conv=notrunc,fsync`;
+  await machine.must("sh", "-ec", `sync -f ${pool}; for at in $(${find}); do ${flip}; done`);
+  expect((await machine.run("agent", "check")).stdout).toContain("marker");
+  return async () => {
+    const read = () => shop.exec("db", "sh", "-ec", `cksum ${path} >/dev/null; head -n 1 ${path}`);
+    expect(await eventually("the pod reads the file", read, waitMs)).toBe(`${marker}\n`);
+  };
+}
+
+/** Chooses the newer files of the database, and of the cache if that has a conflict too. */
+async function resolveConflicts({ machines, shop }: FaultContext): Promise<void> {
+  await machines.untilProblem("VolumeConflict", "db");
+  const resolve = async () => {
+    const conflicts = await machines.problems("VolumeConflict");
+    for (const conflict of conflicts) {
+      shop.conflictTimes.set(conflict.object.name, Date.parse(String(conflict.parameters!["time"])));
+      await machines.carryOut(conflict, "--yes");
+    }
+    const { items } = await machines.json<{ items: VolumeReplication[] }>("get", "volumereplications");
+    return conflicts.length === 0 && items.every(({ status }) => status?.failover === "Automatic");
+  };
+  await eventually("no conflict is left", resolve, waitMs, 1_000);
 }
 
 const faults: Readonly<Record<string, { readonly mayLose: boolean; run(context: FaultContext): Promise<unknown> }>> = {
@@ -219,6 +281,99 @@ const faults: Readonly<Record<string, { readonly mayLose: boolean; run(context: 
       await context.primary.cutPower();
       await untilFailedOver(context);
       await context.primary.boot();
+    },
+  },
+  "flipped bit on the standby": {
+    mayLose: true,
+    async run(context) {
+      const { machines, primary, standby } = context;
+      const check = await flipBit(context, standby);
+      const isMended = async () => (await standby.run("sh", "-c", `cksum ${pool}/received/*/*/*/marker`)).code === 0;
+      await eventually("the copy is sent again", isMended, waitMs, 1_000);
+      await untilCopied(machines.cli);
+      await context.shop.untilProtected();
+      await primary.cutPower();
+      await untilFailedOver(context);
+      await check();
+      await primary.boot();
+    },
+  },
+  "flipped bit on the primary": {
+    mayLose: true,
+    async run(context) {
+      const { machines, primary } = context;
+      const check = await flipBit(context, primary);
+      await machines.carryOut(await machines.untilProblem("VolumeDamagedWithCopy", "db"), "--yes");
+      await check();
+    },
+  },
+  "disk back in time": {
+    mayLose: true,
+    async run(context) {
+      const { machines, primary } = context;
+      const copy = `cp --sparse=always ${pool}.img ${pool}.old`;
+      await primary.must("sh", "-ec", `fsfreeze -f ${pool}; ${copy}; fsfreeze -u ${pool}`);
+      await context.shop.untilServing();
+      await untilCopied(machines.cli);
+      // The mounted pool keeps the file that loses its name.
+      await primary.must("mv", `${pool}.old`, `${pool}.img`);
+      await primary.reboot();
+      await resolveConflicts(context);
+    },
+  },
+  "read-only pool": {
+    mayLose: true,
+    async run({ machines, shop, primary }) {
+      await primary.must("chattr", "+i", `${pool}.img`);
+      await machines.untilProblem("VolumePoolReadOnly", primary.name);
+      await primary.must("chattr", "-i", `${pool}.img`);
+      await shop.untilServing();
+      const isMended = async () => (await machines.problems("VolumePoolReadOnly")).length === 0;
+      await eventually("the pool is writable again", isMended, waitMs, 1_000);
+    },
+  },
+  "runaway writer": {
+    mayLose: false,
+    async run({ machines, shop, primary }) {
+      const others = machines.machines.filter((each) => each !== primary).map(({ name }) => name);
+      await machines.cli("create", "namespace", "logs");
+      for (const name of others) await machines.cli("cordon", name);
+      const fill = ["sh", "-c", "test -e /data/log || head -c 20G /dev/zero > /data/log; sleep 1000000"];
+      const flags = ["--image", busyboxImage, "--volume", "/data:10Mi:replicated", "--no-wait"];
+      await machines.cli("deploy", "fill", "-n", "logs", ...flags, "--", ...fill);
+      const problem = await machines.untilProblem("VolumeOverClaim", primary.name);
+      expect(problem.detail).toContain("logs/");
+      for (const name of others) await machines.cli("uncordon", name);
+      await shop.untilServing();
+      await machines.cli("delete", "namespace", "logs");
+      await machines.cli("erase", "namespace", "logs", "--yes");
+    },
+  },
+  "cluster restore": {
+    mayLose: true,
+    async run(context) {
+      const { machines, primary } = context;
+      const [first, ...others] = machines.machines as [SystemdMachine, ...SystemdMachine[]];
+      const [snapshot, keys, token] = ["db", "keys", "token"].map((each) =>
+        join(machines.directory, `${crypto.randomUUID()}.${each}`),
+      ) as [string, string, string];
+      await first.must("agent", "snapshot", "save", snapshot);
+      await first.must("cp", "/var/lib/kubun/encryption.keys", keys);
+      await primary.cutPower();
+      await untilFailedOver(context);
+      await primary.boot();
+      await context.shop.untilProtected();
+
+      for (const machine of machines.machines) await machine.must("agent", "reset", "--yes");
+      await first.must("agent", "snapshot", "restore", snapshot, "--missing-nodes", "keep");
+      await first.must("agent", "install", "--no-check");
+      await first.must("agent", "encryption", "import", keys);
+      for (const machine of others) {
+        writeFileSync(token, await first.must("agent", "token", "create"));
+        await machine.must("agent", "install", "--no-check", "--join", first.address, "--token-file", token);
+      }
+      for (const machine of machines.machines) await machine.must("agent", "image", "load", context.archive);
+      await resolveConflicts(context);
     },
   },
   partition: {
@@ -241,7 +396,6 @@ const faults: Readonly<Record<string, { readonly mayLose: boolean; run(context: 
   "full pool": {
     mayLose: false,
     async run({ standby, machines }) {
-      const pool = "/var/lib/kubun/kubelet/pool";
       const sh = (script: string) => standby.must("sh", "-ec", script);
       const free = (path: string, keptMb: number) => `$(($(df -m --output=avail ${path} | tail -n 1) - ${keptMb}))M`;
       // The disk keeps enough for the kubelet's eviction threshold, but too little for the pool to grow.
@@ -339,7 +493,7 @@ describe.skipIf(cannotRun(skipReason, noSystemd, noBtrfs, noTool("applications")
           await Bun.sleep(random.between(0, 10_000));
           const startMs = Date.now();
           // If cleaning up fails too, the test runner shows neither error.
-          await faults[name]!.run({ machines, shop, ...nodes }).catch((error: unknown) => {
+          await faults[name]!.run({ machines, shop, archive, ...nodes }).catch((error: unknown) => {
             console.error(name, error);
             throw error;
           });
@@ -353,7 +507,7 @@ describe.skipIf(cannotRun(skipReason, noSystemd, noBtrfs, noTool("applications")
           );
         }
       },
-      120 * 60_000,
+      240 * 60_000,
     );
   },
 );
