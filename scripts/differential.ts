@@ -5,7 +5,7 @@
  *     bun scripts/differential.ts [--decisions 1000000] [--seed 1]
  */
 import { parseArgs } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compareWithReference } from "#test/scheduler/compare.ts";
 import { randomSchedulerCase } from "#test/scheduler/random-cluster.ts";
 
@@ -24,22 +24,17 @@ let clusters = 0;
 let done = 0;
 
 for (let seed = firstSeed; done < decisions; seed++) {
-  const outcome = fc.check(
-    fc.property(randomSchedulerCase(turnsMax), (example) => {
-      clusters += 1;
-      done += example.turns.reduce((sum, { asks }) => sum + asks.length, 0);
-      return compareWithReference(example) === undefined;
-    }),
-    { numRuns: clustersPerRound, seed },
-  );
-  if (outcome.failed) {
-    const [example] = outcome.counterexample ?? [];
-    console.log(`the engine and the reference implementation differ, or one threw: ${String(outcome.errorInstance)}`);
+  const property = fc.property(randomSchedulerCase(turnsMax), (example) => {
+    clusters += 1;
+    done += example.turns.reduce((sum, { asks }) => sum + asks.length, 0);
+    const difference = compareWithReference(example);
+    if (difference !== undefined) throw new Error(JSON.stringify(difference, undefined, 2));
+  });
+  await fc.assert(property, { numRuns: clustersPerRound, seed }).catch((error: unknown) => {
+    console.log("the engine and the reference implementation differ, or one threw:", error);
     console.log(`to reproduce: bun scripts/differential.ts --seed ${seed}`);
-    console.log(JSON.stringify(example, undefined, 2));
-    if (example) console.log(JSON.stringify(compareWithReference(example), undefined, 2));
     process.exit(1);
-  }
+  });
   const nowMs = performance.now();
   if (nowMs - reportedMs < reportMs && done < decisions) continue;
   reportedMs = nowMs;

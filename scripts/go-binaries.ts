@@ -11,7 +11,7 @@ export type GoBinary = "client-go" | "device-driver" | "etcd-robustness" | "slow
 
 const sourcesOf = (binary: GoBinary) => resolve(import.meta.dir, "..", "test", "clients", binary);
 const builds = resolve(import.meta.dir, "..", ".cache", "tools");
-const goMinorMin = 26;
+const goMinorMin = 27;
 /** Only guards against a hung build. While other tests run, the first build can take many minutes. */
 const buildMsMax = 20 * 60_000;
 

@@ -6,8 +6,8 @@ import { fileURLToPath } from "node:url";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const [major] = process.versions.node.split(".");
-if (Number(major) < 20) {
-  console.error(`kubun needs Node 20 or newer to install itself; this is ${process.version}.`);
+if (Number(major) < 26) {
+  console.error(`kubun needs Node 26 or newer to install itself; this is ${process.version}.`);
   process.exit(1);
 }
 

@@ -53,7 +53,7 @@ const tools = {
   registry: { packages: ["docker-registry"], binary: "usr/bin/docker-registry" },
   busybox: { packages: ["busybox-static"], binary: "bin/busybox" },
   bubblewrap: { packages: ["bubblewrap"], binary: "usr/bin/bwrap" },
-  go: { packages: ["golang-1.26-go", "golang-1.26-src"], suite: "sid", binary: "usr/lib/go-1.26/bin/go" },
+  go: { packages: ["golang-1.27-go", "golang-1.27-src"], suite: "sid", binary: "usr/lib/go-1.27/bin/go" },
   resolved: { packages: ["systemd-resolved", "libsystemd-shared"], binary: "lib/systemd/systemd-resolved" },
   alertmanager: { packages: ["prometheus-alertmanager"], binary: "usr/bin/prometheus-alertmanager" },
   faketime: { packages: ["libfaketime"], binary: `usr/lib/${debianArchitecture}/faketime/libfaketimeMT.so.1` },
@@ -205,18 +205,8 @@ export async function ensureCondaPackage(name: CondaPackage): Promise<void> {
   await mustRun(["micromamba", "create", "--yes", "--prefix", prefix, "--channel", "conda-forge", specifier]);
 }
 
-/** JavaScript runtimes besides Bun, as npm packages. */
-const runtimes = {
-  deno: { package: "deno@2.9.6", binary: "node_modules/.bin/deno" },
-  node: {
-    package: `node-linux-${process.arch}@26.15.1`,
-    binary: `node_modules/node-linux-${process.arch}/bin/node`,
-  },
-} as const;
-
-/** Returns a runtime's path, installing it with npm unless it is cached. Rejects if the installation fails. */
-export const ensureRuntime = (name: keyof typeof runtimes): Promise<string> =>
-  ensureNpmPackage(runtimes[name].package, runtimes[name].binary);
+/** Returns Deno's path, installing it with npm unless it is cached. Rejects if the installation fails. */
+export const ensureDeno = (): Promise<string> => ensureNpmPackage("deno@2.9.10", "node_modules/.bin/deno");
 
 /** Installs `NAME@VERSION` into its own directory unless it is cached, and returns the path of `file` in there. */
 export async function ensureNpmPackage(specifier: string, file: string): Promise<string> {

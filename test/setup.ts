@@ -1,6 +1,6 @@
 /** Runs before all tests (`bunfig.toml`). */
 import { afterAll, setDefaultTimeout } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { freezeShared } from "#lib/base/index.ts";
 import { removeTestDirectories } from "./support/test-directory.ts";
 import { firstSeed } from "./support/seed.ts";

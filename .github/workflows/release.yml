@@ -20,7 +20,7 @@ jobs:
     runs-on: ubuntu-24.04-arm
     timeout-minutes: 30
     environment: release
-    container: node:24-bookworm
+    container: node:26-bookworm
     steps:
       - uses: actions/checkout@v5
         with:
@@ -42,7 +42,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     environment: release
-    container: node:24-bookworm
+    container: node:26-bookworm
     steps:
       - uses: actions/checkout@v5
         with:

@@ -29,7 +29,7 @@ jobs:
     # The tests take their tools from Debian's archive, and run as root with namespaces and cgroups.
     # Containers have overlay mounts, which cannot be on this container's own overlay file system, so they get volumes.
     container: &container
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --cgroupns=host
       volumes:
         - /tmp

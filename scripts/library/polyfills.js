@@ -1,4 +1,4 @@
-// Node 20 and some browsers lack these parts of the language. They are added only where they are missing.
+// Some browsers lack these parts of the language. They are added only where they are missing.
 import "core-js/es/array/from-async.js";
 import "core-js/es/async-disposable-stack/index.js";
 import "core-js/es/disposable-stack/index.js";

@@ -166,8 +166,8 @@ export const tierRules: readonly Row[] = [
   ["src/features/backup/restic/restic", "default", "shared", "restic"],
   ["test/{docs,playground,support}/browser", "full", "shared", "chromium"],
   ["test/release/*", "full", "shared", "nfpm", "skopeo", "rpm"],
-  ["test/library/package", "full", "shared", "deno", "node", "chromium", "kubectl"],
-  ["test/portable/*", "full", "shared", "deno", "node"],
+  ["test/library/package", "full", "shared", "deno", "chromium", "kubectl"],
+  ["test/portable/*", "full", "shared", "deno"],
   ["test/integration/apiserver/sample-apiserver", "full", "shared", "kubectl", "etcd"],
 
   // In-process tests that guard neither data nor access, or that repeat a test of the default tier in more depth.

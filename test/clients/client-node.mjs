@@ -1,18 +1,7 @@
 // Runs the Kubernetes JavaScript client against the cluster in KUBECONFIG. Needs Node, because under Bun the client
 // ignores kubeconfig certificates. Prints one line per check, and exits with 1 if any fails.
 import assert from "node:assert/strict";
-import workers from "node:worker_threads";
-import zlib from "node:zlib";
-
-// The client's HTTP library needs this function, which Node 20 lacks.
-zlib.createZstdDecompress ??= () => assert.fail("nobody asked for zstd");
-workers.markAsUncloneable ??= () => {};
-Promise.withResolvers ??= () => {
-  let resolvers;
-  const promise = new Promise((resolve, reject) => (resolvers = { resolve, reject }));
-  return { promise, ...resolvers };
-};
-const k8s = await import("@kubernetes/client-node");
+import * as k8s from "@kubernetes/client-node";
 
 const config = new k8s.KubeConfig();
 config.loadFromDefault();

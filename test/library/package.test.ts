@@ -4,7 +4,7 @@ import { cpSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { buildLibrary } from "#scripts/library/package.ts";
 import { mustRun } from "#scripts/run.ts";
-import { ensureRuntime, ensureTool } from "#scripts/tools.ts";
+import { ensureDeno, ensureTool } from "#scripts/tools.ts";
 import { launchBrowser } from "../support/browser.ts";
 import { testDirectory } from "../support/test-directory.ts";
 
@@ -27,10 +27,9 @@ beforeAll(async () => {
 }, timeoutMs);
 
 test.each([
-  ["the Node of this machine", async () => ["node"]],
-  ["a current Node", async () => [await ensureRuntime("node")]],
+  ["Node.js", async () => ["node"]],
   ["Bun", async () => [process.execPath]],
-  ["Deno", async () => [await ensureRuntime("deno"), "run", "--allow-all"]],
+  ["Deno", async () => [await ensureDeno(), "run", "--allow-all"]],
 ])(
   "%s runs a cluster, and serves kubectl",
   async (_, runtime) => {
@@ -74,7 +73,7 @@ test(
       join(cwd, "node_modules/@kubun/cluster/node.js"),
       "10",
     ];
-    const results = JSON.parse(await mustRun([await ensureRuntime("node"), "--expose-gc", ...script]));
+    const results = JSON.parse(await mustRun(["node", "--expose-gc", ...script]));
     // Each leaked cluster would retain 6 MB.
     expect(results.heapGrowthMegabytes).toBeLessThan(20);
   },
@@ -84,9 +83,7 @@ test(
 test(
   "the example operator's tests pass",
   async () => {
-    expect(await mustRun([await ensureRuntime("node"), "--test", "--test-reporter=tap"], { cwd })).toContain(
-      "# pass 1",
-    );
+    expect(await mustRun(["node", "--test", "--test-reporter=tap"], { cwd })).toContain("# pass 1");
   },
   timeoutMs,
 );

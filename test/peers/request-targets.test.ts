@@ -1,7 +1,7 @@
 /** For any request target, the path that a real backend sees must belong to the matched route. */
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { findGo } from "#scripts/go-binaries.ts";
 import { mustRun } from "#scripts/run.ts";
 import { sendRawRequest } from "../integration/ingress/raw-http.ts";
@@ -71,7 +71,7 @@ describe.skipIf(cannotRun(noNginx))("the path as parsed by the backend", () => {
       "c.test": (path: string) => isBelow("/public", path),
     };
     let served = 0;
-    const property = fc.asyncProperty(targets, async (target) => {
+    const property = fc.property(targets, async (target) => {
       for (const [host, isAllowed] of Object.entries(mayBe)) {
         const { status, text } = await sendRawRequest(front.port, { host, target: target.replace("a.test", host) });
         if (status !== 200) continue;

@@ -4,7 +4,7 @@ import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";
 import { join } from "node:path";
 import type { Duplex } from "node:stream";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { findGo } from "#scripts/go-binaries.ts";
 import { installedPythonPackages } from "#scripts/python-packages.ts";
 import { mustRun } from "#scripts/run.ts";
@@ -140,7 +140,7 @@ describe.skipIf(cannotRun(!packages && "uvicorn and gunicorn are not installed")
       const annotations = { "allowlist-source-range": "127.0.0.2" };
       front.route("admin", { host: "a.test", path: "/admin", service: "app", annotations });
       let victims = 0;
-      const property = fc.asyncProperty(fc.array(attacks, { minLength: 20, maxLength: 20 }), async (batch) => {
+      const property = fc.property(fc.array(attacks, { minLength: 20, maxLength: 20 }), async (batch) => {
         await Promise.all(batch.map((attack) => sendAttack(front.port, attack)));
         const targets = batch.map(() => `/slow/victim-${victims++}`);
         const responses = await Promise.all(targets.map((target) => sendRawRequest(front.port, { target })));

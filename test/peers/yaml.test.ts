@@ -1,6 +1,6 @@
 /** Compares kubun's YAML with sigs.k8s.io/yaml on generated documents. */
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { dumpYaml, parseYaml } from "#api/codec/yaml.ts";
 import { errorMessage, parseJson } from "#lib/base/index.ts";
 import { builtGoBinary } from "#scripts/go-binaries.ts";
@@ -51,13 +51,12 @@ describe.skipIf(cannotRun(!binary && "yaml-reader is not built"))("sigs.k8s.io/y
   test.each([
     ["syntax", syntax],
     ["literals", literals],
-  ])("parses documents with random %s to the same values as kubun", (_, values) => {
-    const documents = fc
-      .sample(
-        values.filter((value) => !hasTaggedEmptyKey(value) && !hasSecondDocument(value)),
-        10_000,
-      )
-      .flatMap((value) => [`k: ${value}`, `k:\n  ${value}\nz: 1`]);
+  ])("parses documents with random %s to the same values as kubun", async (_, values) => {
+    const comparable = values.filter((value) => !hasTaggedEmptyKey(value) && !hasSecondDocument(value));
+    const documents = (await fc.sample(comparable, { numRuns: 10_000 })).flatMap((value) => [
+      `k: ${value}`,
+      `k:\n  ${value}\nz: 1`,
+    ]);
     const accepted = readWithGo(documents)
       .map((result, index) => ({ document: documents[index]!, result }))
       .filter(({ result }) => "value" in result);
@@ -66,8 +65,10 @@ describe.skipIf(cannotRun(!binary && "yaml-reader is not built"))("sigs.k8s.io/y
       expect([document, readWithKubun(document)]).toEqual([document, result]);
   });
 
-  test("reads the strings that kubun writes", () => {
-    const texts = fc.sample(fc.oneof(syntax, literals, joined([..."a\n\u0085\u2028\ufeff😀"])), 10_000);
+  test("reads the strings that kubun writes", async () => {
+    const texts = await fc.sample(fc.oneof(syntax, literals, joined([..."a\n\u0085\u2028\ufeff😀"])), {
+      numRuns: 10_000,
+    });
     const values = texts.map((text) => ({ [text]: text }));
     for (const [index, result] of readWithGo(values.map(dumpYaml)).entries())
       expect(result).toEqual({ value: values[index] });

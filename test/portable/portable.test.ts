@@ -4,7 +4,7 @@
  */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { ensureRuntime } from "#scripts/tools.ts";
+import { ensureDeno } from "#scripts/tools.ts";
 import { testDirectory } from "../support/test-directory.ts";
 
 const cluster = join(import.meta.dir, "cluster.ts");
@@ -22,16 +22,19 @@ test("the portable code runs on Bun", async () => {
 });
 
 test("the portable code runs on Deno from source", async () => {
-  const deno = await ensureRuntime("deno");
+  const deno = await ensureDeno();
   const options = ["--allow-all", "--no-check", "--unstable-raw-imports"];
   expect(await run([deno, "run", ...options, cluster])).toEqual([pod, pod, pod]);
 });
 
 test("the portable code runs on Node.js as a bundle, because Node.js cannot import text files", async () => {
-  const [node, built] = await Promise.all([
-    ensureRuntime("node"),
-    Bun.build({ entrypoints: [cluster], target: "node", format: "esm", outdir: directory, naming: "cluster.mjs" }),
-  ]);
+  const built = await Bun.build({
+    entrypoints: [cluster],
+    target: "node",
+    format: "esm",
+    outdir: directory,
+    naming: "cluster.mjs",
+  });
   expect(built.success).toBe(true);
-  expect(await run([node, join(directory, "cluster.mjs")])).toEqual([pod, pod, pod]);
+  expect(await run(["node", join(directory, "cluster.mjs")])).toEqual([pod, pod, pod]);
 });

@@ -1,6 +1,6 @@
 /** The engine must decide like the reference implementation. `bun scripts/differential.ts` tests many more clusters. */
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isLongRun } from "../support/long-run.ts";
 import { compareWithReference } from "./compare.ts";
 import { randomSchedulerCase } from "./random-cluster.ts";
@@ -12,8 +12,8 @@ const timeoutMs = 120_000;
 
 test(
   "the scheduler and the reference implementation agree on random clusters",
-  () => {
-    fc.assert(
+  async () => {
+    await fc.assert(
       fc.property(randomSchedulerCase(turnsMax), (example) => {
         expect(compareWithReference(example)).toBeUndefined();
       }),

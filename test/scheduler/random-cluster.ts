@@ -3,7 +3,7 @@
  * step, some pods are scheduled, and the engine must decide like the reference implementation. Pods share few
  * templates, as in real clusters, because the engine keeps its tables per template.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type {
   Affinity,
   Node,

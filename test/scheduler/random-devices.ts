@@ -1,5 +1,5 @@
 /** Random devices and ResourceClaims; some of the claims are allocated. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { DeviceRequest, ResourceClaim, ResourceSlice } from "#api/types/resource.v1.ts";
 import { testClaim, testDriver, testRequest, testSlice } from "#control/scheduler/devices/test-devices.ts";
 

@@ -2,7 +2,7 @@
  * A random plugin without `Plugin.engine`, so the engine must call it for each pod and node. Its results depend on
  * things that the engine's tables do not track, such as the pod's UID and the pods on all nodes.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { hashName } from "#control/scheduler/decision/tie-break.ts";
 import { normalizeScores, type Plugin } from "#control/scheduler/plugins/plugin.ts";
 

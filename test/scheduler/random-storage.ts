@@ -1,5 +1,5 @@
 /** PersistentVolumeClaims that random pods use. Claims and volumes are fixed; only the limits of nodes are random. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { PersistentVolume, PersistentVolumeClaim, PersistentVolumeSpec } from "#api/types/core.v1.ts";
 import type { StorageClass } from "#api/types/storage.v1.ts";
 import type { StorageLister } from "#control/scheduler/storage/claims.ts";

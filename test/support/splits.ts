@@ -1,5 +1,5 @@
 /** TCP may split a message anywhere. These helpers let property tests do the same. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /** A split is a list of sizes, which repeats until the bytes end. Single bytes are frequent. */
 export const arbitraryChunkSizes: fc.Arbitrary<readonly number[]> = fc.array(

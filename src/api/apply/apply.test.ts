@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { KubeObject } from "../meta/object.ts";
 import { type Field, StructType, type Type, resolveStructType } from "../schema/index.ts";
 import { applyConfiguration, type ApplyVersions, runWithConversions, mergeConfiguration } from "./index.ts";
@@ -69,8 +69,8 @@ const configurations = fc.record({
 });
 
 describe("server-side apply of random configurations", () => {
-  test("is idempotent", () => {
-    fc.assert(
+  test("is idempotent", async () => {
+    await fc.assert(
       fc.property(configurations, configurations, (others, mine) => {
         const once = applied(applied(nothing, others, { by: "b" }), mine);
         expect(applied(once, mine, { force: false })).toEqual(once);
@@ -78,16 +78,16 @@ describe("server-side apply of random configurations", () => {
     );
   });
 
-  test("removes a field when its only field manager omits it", () => {
-    fc.assert(
+  test("removes a field when its only field manager omits it", async () => {
+    await fc.assert(
       fc.property(configurations, configurations, (before, after) => {
         expect(applied(applied(nothing, before), after)).toEqual(applied(nothing, after));
       }),
     );
   });
 
-  test("keeps a co-owned field until both field managers omit it", () => {
-    fc.assert(
+  test("keeps a co-owned field until both field managers omit it", async () => {
+    await fc.assert(
       fc.property(configurations, configurations, (mine, others) => {
         const both = applied(applied(nothing, mine), others, { by: "b" });
         const left = applied(both, { metadata: {} });

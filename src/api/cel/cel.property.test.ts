@@ -3,7 +3,7 @@
  * or hangs.
  */
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   CostBudget,
   compileCel,
@@ -43,10 +43,10 @@ function outcomeOf(expression: string): "refused" | "answered" | "failed" {
   }
 }
 
-test("arbitrary text causes no unexpected exception", () => {
+test("arbitrary text causes no unexpected exception", async () => {
   // Includes lone surrogates.
   const units = fc.array(fc.oneof(fc.nat(0x7f), fc.nat(0xffff)), { maxLength: 60 });
-  fc.assert(
+  await fc.assert(
     fc.property(units, (codes) => {
       outcomeOf(String.fromCharCode(...codes));
     }),
@@ -54,8 +54,8 @@ test("arbitrary text causes no unexpected exception", () => {
   );
 });
 
-test("random token sequences cause no unexpected exception", () => {
-  fc.assert(
+test("random token sequences cause no unexpected exception", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.constantFrom(...words), { maxLength: 12 }), (parts) => {
       outcomeOf(parts.join(" "));
     }),
@@ -63,7 +63,7 @@ test("random token sequences cause no unexpected exception", () => {
   );
 });
 
-test("random valid expressions cause no unexpected exception", () => {
+test("random valid expressions cause no unexpected exception", async () => {
   const outcomes = new Set<string>();
   const literal = fc.constantFrom(
     ..."object x object.spec object.spec.names object.spec.nested object.spec.replicas object.metadata.name v 1 0 -3 2.5 7u".split(
@@ -114,7 +114,7 @@ test("random valid expressions cause no unexpected exception", () => {
     };
   });
   const program = expression.map((each) => `[dyn(1)].map(v, dyn(${each}))`);
-  fc.assert(
+  await fc.assert(
     fc.property(program, (text) => {
       outcomes.add(outcomeOf(text));
     }),

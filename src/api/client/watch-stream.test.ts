@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createWatchDecoder, WatchDecodeError } from "./watch-stream.ts";
 
 const encoder = new TextEncoder();
@@ -12,13 +12,13 @@ function decode(chunks: readonly Uint8Array[]) {
 const event = (name: string) => ({ type: "ADDED" as const, object: { metadata: { name } } });
 
 describe("createWatchDecoder", () => {
-  test("decoded events do not depend on chunk boundaries", () => {
+  test("decoded events do not depend on chunk boundaries", async () => {
     const input = fc.record({
       names: fc.array(fc.string({ unit: "grapheme", maxLength: 8 }), { maxLength: 8 }),
       blanks: fc.array(fc.constantFrom("", "\n", "\n\n", " \r\n"), { minLength: 9, maxLength: 9 }),
       cuts: fc.array(fc.nat(400), { maxLength: 12 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(input, ({ names, blanks, cuts }) => {
         const text = names.map((name, index) => `${blanks[index]}${JSON.stringify(event(name))}\n`).join("");
         const bytes = encoder.encode(text + blanks[8]);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { optimisticLockConflict, tooManyRequests } from "#api/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { QueueMetrics } from "./metrics.ts";
@@ -107,38 +107,34 @@ describe("createWorkQueue", () => {
       waitMs: fc.constantFrom(0, 0, 3, 20),
     });
     await fc.assert(
-      fc.asyncProperty(
-        fc.array(step, { maxLength: 40 }),
-        fc.integer({ min: 1, max: 3 }),
-        async (steps, concurrency) => {
-          const world = createFakeWorld();
-          const busy = new Set<string>();
-          const wanted = new Map<string, number>();
-          const begun = new Map<string, number>();
-          const queue = createWorkQueue({
-            world,
-            name: "test",
-            concurrency,
-            async reconcile(key) {
-              expect(busy.has(key)).toBe(false);
-              busy.add(key);
-              expect(busy.size).toBeLessThanOrEqual(concurrency);
-              begun.set(key, world.clock.monotonicMs());
-              await new Promise<void>((resolve) => void world.clock.after(7, resolve));
-              busy.delete(key);
-            },
-          });
-          for (const { key, delayMs, waitMs } of steps) {
-            wanted.set(key, world.clock.monotonicMs());
-            queue.addAfter(key, delayMs);
-            await world.advance(waitMs);
-          }
-          await world.advance(10_000);
-          await queue.idle();
-          // Each key has run after its last addition.
-          for (const [key, atMs] of wanted) expect(begun.get(key)!).toBeGreaterThanOrEqual(atMs);
-        },
-      ),
+      fc.property(fc.array(step, { maxLength: 40 }), fc.integer({ min: 1, max: 3 }), async (steps, concurrency) => {
+        const world = createFakeWorld();
+        const busy = new Set<string>();
+        const wanted = new Map<string, number>();
+        const begun = new Map<string, number>();
+        const queue = createWorkQueue({
+          world,
+          name: "test",
+          concurrency,
+          async reconcile(key) {
+            expect(busy.has(key)).toBe(false);
+            busy.add(key);
+            expect(busy.size).toBeLessThanOrEqual(concurrency);
+            begun.set(key, world.clock.monotonicMs());
+            await new Promise<void>((resolve) => void world.clock.after(7, resolve));
+            busy.delete(key);
+          },
+        });
+        for (const { key, delayMs, waitMs } of steps) {
+          wanted.set(key, world.clock.monotonicMs());
+          queue.addAfter(key, delayMs);
+          await world.advance(waitMs);
+        }
+        await world.advance(10_000);
+        await queue.idle();
+        // Each key has run after its last addition.
+        for (const [key, atMs] of wanted) expect(begun.get(key)!).toBeGreaterThanOrEqual(atMs);
+      }),
       { numRuns: 50 },
     );
   });

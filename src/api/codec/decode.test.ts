@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ApiError } from "../meta/status.ts";
 import { decodeBody, type DecodeOptions, decodePatchedObject, jsonMediaType, strictDecodingError } from "./decode.ts";
 import { countKeys, jsonDepthMax, scanJson } from "./json-scan.ts";
@@ -262,9 +262,9 @@ describe("error messages", () => {
 });
 
 describe("counting keys", () => {
-  test("counts the same keys in the text and in the parsed value", () => {
+  test("counts the same keys in the text and in the parsed value", async () => {
     const json = fc.jsonValue({ maxDepth: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(json, fc.constantFrom(undefined, 2), (value, indent) => {
         const text = JSON.stringify(value, undefined, indent);
         expect(countKeys(text)).toBe(countKeysOf(JSON.parse(text)));
@@ -274,7 +274,7 @@ describe("counting keys", () => {
     );
   });
 
-  test("the scanner accepts the same texts as JSON.parse", () => {
+  test("the scanner accepts the same texts as JSON.parse", async () => {
     const pieces = fc.constantFrom(
       "{",
       "}",
@@ -294,7 +294,7 @@ describe("counting keys", () => {
       " ",
       "\\u00",
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(pieces, { maxLength: 8 }), (parts) => {
         const text = parts.join("");
         let valid = true;

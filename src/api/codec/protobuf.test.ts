@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { KubeObject } from "../meta/object.ts";
 import { resources } from "../kinds/find-resource.ts";
 import { typeOfKind } from "../schema/index.ts";
@@ -108,7 +108,7 @@ test("supports CRD schemas, where one field can be a boolean, schema or list", (
   expect(roundTrip(crd)).toMatchObject(crd);
 });
 
-test("random deployments decode to the same object as JSON", () => {
+test("random deployments decode to the same object as JSON", async () => {
   const name = fc.string({ unit: "grapheme", maxLength: 8 });
   const names = fc.dictionary(name, name, { maxKeys: 3 });
   const container = fc.record(
@@ -139,7 +139,7 @@ test("random deployments decode to the same object as JSON", () => {
     }),
     status: fc.constant({}),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(deployment, (each) => {
       const plain = JSON.parse(JSON.stringify(each)) as object;
       const expected = asJson(plain) as { spec: { template: { spec: { containers: Record<string, unknown>[] } } } };
@@ -166,8 +166,8 @@ describe("corrupt bodies", () => {
   );
   const decode = (bytes: Uint8Array) => decodeBody({ bytes, contentType: protobufMediaType, type: "core/v1.Pod" });
 
-  test("are rejected or decoded, without other exceptions", () => {
-    fc.assert(
+  test("are rejected or decoded, without other exceptions", async () => {
+    await fc.assert(
       fc.property(fc.nat(good.length - 1), fc.nat(255), fc.boolean(), (at, byte, cut) => {
         const bytes = cut ? good.slice(0, at) : good.with(at, byte);
         try {

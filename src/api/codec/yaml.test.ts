@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseJson } from "#lib/base/index.ts";
 import { DecodeError } from "./errors.ts";
 import { dumpYaml, parseYaml, parseYamlDocuments } from "./yaml.ts";
@@ -138,7 +138,7 @@ describe("YAML output", () => {
     );
   });
 
-  test("round-trips", () => {
+  test("round-trips", async () => {
     const tricky = fc.constantFrom(
       "0644",
       "1:30",
@@ -166,7 +166,7 @@ describe("YAML output", () => {
       "%",
     );
     const json = fc.jsonValue({ maxDepth: 4, stringUnit: "grapheme" });
-    fc.assert(
+    await fc.assert(
       fc.property(json, fc.dictionary(tricky, tricky), (value, texts) => {
         const document = JSON.parse(JSON.stringify({ value, texts }), (key, each: unknown) =>
           key === "__proto__" ? undefined : Object.is(each, -0) ? 0 : each,
@@ -176,4 +176,11 @@ describe("YAML output", () => {
       { numRuns: 500 },
     );
   });
+});
+
+test("writes the deepest objects and the long lists that the API can return", () => {
+  const deep = JSON.parse(`${'{"a":'.repeat(999)}1${"}".repeat(999)}`);
+  expect(dumpYaml(deep)).toEndWith("a: 1\n");
+  const items = Array.from({ length: 21 }, () => "x".repeat(1_000_000));
+  expect(dumpYaml({ items }).length).toBeGreaterThan(21_000_000);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { checkFieldSelector, exactFieldValue, fieldsMatch, formatFieldSelector, parseFieldSelector } from "./fields.ts";
 
 const requirement = fc.record({
@@ -8,8 +8,8 @@ const requirement = fc.record({
   value: fc.string({ unit: fc.constantFrom("a", "b", "=", ",", "\\", "!", " ") }),
 });
 
-test("field selectors round-trip with arbitrary values", () => {
-  fc.assert(
+test("field selectors round-trip with arbitrary values", async () => {
+  await fc.assert(
     fc.property(fc.array(requirement, { maxLength: 3 }), (list) => {
       const sorted = list.sort((a, b) => (a.field < b.field ? -1 : a.field > b.field ? 1 : 0));
       expect(parseFieldSelector(formatFieldSelector(sorted))).toEqual(sorted);

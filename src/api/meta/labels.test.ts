@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   formatLabelSelector,
   formatSelector,
@@ -59,21 +59,21 @@ function holds({ key, operator, values }: Requirement, of: Record<string, string
 }
 
 describe("properties", () => {
-  test("label selectors round-trip through formatting and parsing", () => {
-    fc.assert(fc.property(selector, (each) => expect(parseLabelSelector(formatSelector(each))).toEqual(each)));
+  test("label selectors round-trip through formatting and parsing", async () => {
+    await fc.assert(fc.property(selector, (each) => expect(parseLabelSelector(formatSelector(each))).toEqual(each)));
   });
-  test("matching agrees with the definition of each operator", () => {
-    fc.assert(
+  test("matching agrees with the definition of each operator", async () => {
+    await fc.assert(
       fc.property(selector, labels, (each, of) =>
         expect(selectorMatches(each, of)).toBe(each.every((one) => holds(one, of))),
       ),
     );
   });
-  test("a selector made from labels matches these labels", () => {
-    fc.assert(fc.property(labels, (of) => expect(selectorMatches(selectorFromLabels(of), of)).toBe(true)));
+  test("a selector made from labels matches these labels", async () => {
+    await fc.assert(fc.property(labels, (of) => expect(selectorMatches(selectorFromLabels(of), of)).toBe(true)));
   });
-  test("any text either parses or throws BadRequest", () => {
-    fc.assert(
+  test("any text either parses or throws BadRequest", async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: fc.constantFrom(..."ab=!,() inot<>") }), (text) => {
         try {
           parseLabelSelector(text);

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { findCondition, isConditionTrue, removeCondition, setCondition } from "./conditions.ts";
 import type { ConditionLike } from "./conditions.ts";
 import { describeDifferences, semanticallyEqual } from "./equality.ts";
@@ -8,13 +8,13 @@ import { percentOf, resolveIntOrPercent } from "./intstr.ts";
 import { formatKey, keyOf, parseKey } from "./keys.ts";
 import { controllerOf, isControlledBy, newControllerRef } from "./owners.ts";
 
-test("percentages are rounded up or down", () => {
+test("percentages are rounded up or down", async () => {
   expect(resolveIntOrPercent("25%", 10, "up")).toBe(3);
   expect(resolveIntOrPercent("25%", 10, "down")).toBe(2);
   expect(resolveIntOrPercent(4, 10, "down")).toBe(4);
   expect(resolveIntOrPercent("4", 10, "down")).toBeUndefined();
   expect(percentOf("0%")).toBe(0);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(200), fc.nat(1000), (percent, total) => {
       const up = resolveIntOrPercent(`${percent}%`, total, "up")!;
       const down = resolveIntOrPercent(`${percent}%`, total, "down")!;
@@ -90,7 +90,7 @@ test.each([
   expect(semanticallyEqual(b, a)).toBe(equal);
 });
 
-test("object equality is an equivalence relation", () => {
+test("object equality is an equivalence relation", async () => {
   const value = fc.letrec((tie) => ({
     value: fc.oneof(
       fc.constantFrom<unknown>(null, false, true, 0, 1, "", "x"),
@@ -98,7 +98,7 @@ test("object equality is an equivalence relation", () => {
       fc.dictionary(fc.constantFrom("labels", "replicas", "name"), tie("value"), { maxKeys: 2 }),
     ),
   })).value;
-  fc.assert(
+  await fc.assert(
     fc.property(value, value, (a, b) => {
       expect(semanticallyEqual(a, structuredClone(a))).toBe(true);
       expect(semanticallyEqual(a, b)).toBe(semanticallyEqual(b, a));

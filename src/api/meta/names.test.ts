@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as names from "./names.ts";
 
 const long = (length: number): string => "a".repeat(length);
@@ -56,8 +56,8 @@ test("range validation rejects out-of-range numbers", () => {
   expect(names.checkUserId(-1)).toEqual(["must be between 0 and 2147483647, inclusive"]);
 });
 
-test("lengths are measured in UTF-8 bytes", () => {
-  fc.assert(
+test("lengths are measured in UTF-8 bytes", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: "binary" }), (text) =>
       expect(names.byteLength(text)).toBe(Buffer.byteLength(text, "utf8")),
     ),

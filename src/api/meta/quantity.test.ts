@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   abbreviateByteQuantity,
   addQuantities,
@@ -110,11 +110,11 @@ function oracle({ sign, whole, fraction, suffix }: Sample): bigint {
 }
 
 describe("properties", () => {
-  test("parsing agrees with the reference implementation", () => {
-    fc.assert(fc.property(sample, (each) => expect(parseQuantity(textOf(each)).nanos).toBe(oracle(each))));
+  test("parsing agrees with the reference implementation", async () => {
+    await fc.assert(fc.property(sample, (each) => expect(parseQuantity(textOf(each)).nanos).toBe(oracle(each))));
   });
-  test("canonicalization preserves the value and is idempotent", () => {
-    fc.assert(
+  test("canonicalization preserves the value and is idempotent", async () => {
+    await fc.assert(
       fc.property(sample, (each) => {
         const text = canonicalQuantity(textOf(each));
         const quantity = parseQuantity(textOf(each));
@@ -124,8 +124,8 @@ describe("properties", () => {
       }),
     );
   });
-  test("sums, differences and order are consistent", () => {
-    fc.assert(
+  test("sums, differences and order are consistent", async () => {
+    await fc.assert(
       fc.property(sample, sample, (one, two) => {
         const a = parseQuantity(textOf(one));
         const b = parseQuantity(textOf(two));
@@ -135,8 +135,8 @@ describe("properties", () => {
       }),
     );
   });
-  test("round-trips through units and milli-units", () => {
-    fc.assert(
+  test("round-trips through units and milli-units", async () => {
+    await fc.assert(
       fc.property(fc.bigInt({ min: -(10n ** 12n), max: 10n ** 12n }), (number) => {
         expect(quantityValue(quantityFromValue(number))).toBe(number);
         expect(quantityMilliValue(quantityFromMilli(number))).toBe(number);

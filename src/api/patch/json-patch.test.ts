@@ -1,6 +1,6 @@
 import { cloneJson } from "#lib/base/index.ts";
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createPatch } from "rfc6902";
 import { PatchError } from "./errors.ts";
 import { applyJsonPatch, parseJsonPatch } from "./json-patch.ts";
@@ -81,9 +81,9 @@ describe("operations", () => {
   });
 });
 
-test("applies patches that another implementation created", () => {
+test("applies patches that another implementation created", async () => {
   const json = fc.object({ maxDepth: 3, values: [fc.string(), fc.integer(), fc.boolean(), fc.constant(null)] });
-  fc.assert(
+  await fc.assert(
     fc.property(json, json, (before, after) => {
       const left: unknown = JSON.parse(JSON.stringify(before));
       const right: unknown = JSON.parse(JSON.stringify(after));

@@ -1,6 +1,6 @@
 import { cloneJson, type JsonObject } from "#lib/base/index.ts";
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { applyMergePatch } from "./merge-patch.ts";
 import { threeWayPatch } from "./three-way.ts";
 
@@ -34,8 +34,8 @@ const object = fc
   .object({ maxDepth: 3, key: fc.constantFrom("a", "b", "c", "d"), values: [fc.integer(), fc.string()] })
   .map((each) => cloneJson(each) as JsonObject);
 
-test("applying a generated merge patch yields the target object", () => {
-  fc.assert(
+test("applying a generated merge patch yields the target object", async () => {
+  await fc.assert(
     fc.property(object, object, (original, modified) => {
       const patch = threeWayPatch({ original, modified, current: original }, undefined);
       expect(applyMergePatch(cloneJson(original), patch)).toEqual(modified);

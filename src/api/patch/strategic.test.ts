@@ -1,6 +1,6 @@
 import { cloneJson, type JsonObject } from "#lib/base/index.ts";
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { resolveStructType } from "../schema/index.ts";
 import { PatchError } from "./errors.ts";
 import { applyStrategicMergePatch } from "./strategic.ts";
@@ -183,8 +183,8 @@ describe("creating patches", () => {
     { requiredKeys: [] },
   );
 
-  test("applying a two-way patch yields the target object", () => {
-    fc.assert(
+  test("applying a two-way patch yields the target object", async () => {
+    await fc.assert(
       fc.property(spec, spec, (left, right) => {
         const original = cloneJson(left) as JsonObject;
         const modified = cloneJson(right) as JsonObject;
@@ -195,8 +195,8 @@ describe("creating patches", () => {
     );
   });
 
-  test("a three-way patch sets all desired values and is idempotent", () => {
-    fc.assert(
+  test("a three-way patch sets all desired values and is idempotent", async () => {
+    await fc.assert(
       fc.property(spec, spec, spec, (first, second, third) => {
         const [original, modified, current] = [first, second, third].map((each) => cloneJson(each) as JsonObject) as [
           JsonObject,

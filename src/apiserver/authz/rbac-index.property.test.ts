@@ -1,6 +1,6 @@
 /** Compares the index with an uncached model, to check that it never serves stale results. */
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Draft } from "#api/index.ts";
 import type { ClusterRole, RoleBinding, Subject } from "#api/types/rbac.v1.ts";
 import type { UserInfo } from "../types.ts";
@@ -74,8 +74,8 @@ class Model {
   }
 }
 
-test("the RBAC index matches an uncached reference model after every change", () => {
-  fc.assert(
+test("the RBAC index matches an uncached reference model after every change", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
       const index = new RbacIndex();
       const model = new Model();

@@ -1,6 +1,6 @@
 /** Granting and holding permissions must agree: a user whose rules cover a rule may do everything that it allows. */
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { PolicyRule } from "#api/types/rbac.v1.ts";
 import { compactRules, uncoveredPolicyRules } from "./rule-cover.ts";
 import { ruleAllowsResourceName, matchesPath, matchesResource } from "./rule-match.ts";
@@ -40,8 +40,8 @@ function allowed(held: readonly PolicyRule[]): string[] {
   return [...resources, ...urls].map((asked) => JSON.stringify(asked));
 }
 
-test("if rules cover other rules, they allow every request that the covered rules allow", () => {
-  fc.assert(
+test("if rules cover other rules, they allow every request that the covered rules allow", async () => {
+  await fc.assert(
     fc.property(rules, rules, (owned, wanted) => {
       if (uncoveredPolicyRules(owned, wanted).length > 0) return;
       const own = new Set(allowed(owned));
@@ -51,8 +51,8 @@ test("if rules cover other rules, they allow every request that the covered rule
   );
 });
 
-test("adding the missing rules gives full coverage, and rule coverage is reflexive", () => {
-  fc.assert(
+test("adding the missing rules gives full coverage, and rule coverage is reflexive", async () => {
+  await fc.assert(
     fc.property(rules, rules, (owned, wanted) => {
       const missing = compactRules(uncoveredPolicyRules(owned, wanted));
       expect(uncoveredPolicyRules([...owned, ...missing], wanted)).toEqual([]);

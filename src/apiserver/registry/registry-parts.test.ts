@@ -1,13 +1,13 @@
 /** The small pure parts of the registry. */
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeContinue, encodeContinue } from "../handlers/read/continue-token.ts";
 import { binaryString, objectKey, prefixEnd, decodeBinaryString } from "./keys.ts";
 import { decodeStoredObject, encodeStoredObject, spliceResourceVersion, resourceVersionOffset } from "./stored.ts";
 
 describe("storage keys", () => {
-  test("have one code unit per byte, and can be decoded", () => {
-    fc.assert(
+  test("have one code unit per byte, and can be decoded", async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: "grapheme" }), (text) => {
         const binary = binaryString(text);
         expect(decodeBinaryString(binary)).toBe(text);
@@ -51,8 +51,8 @@ describe("storage encoding", () => {
   });
 });
 
-test("continue tokens round-trip for any key", () => {
-  fc.assert(
+test("continue tokens round-trip for any key", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 2 ** 52 }), fc.string({ unit: "grapheme" }), (revision, text) => {
       const position = { revision, start: `${binaryString(text)}\0` };
       expect(decodeContinue(encodeContinue(position))).toEqual(position);

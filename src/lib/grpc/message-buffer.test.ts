@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { concatBytes } from "#lib/base/index.ts";
 import { splitIntoChunks, arbitraryChunkSizes } from "#test/support/splits.ts";
 import { writeMessagePrefix, MessageBuffer, messagePrefixBytes } from "./message-buffer.ts";
 
-test("any chunking yields the same messages", () => {
+test("any chunking yields the same messages", async () => {
   const messages = fc.array(fc.uint8Array({ maxLength: 20 }), { maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(messages, arbitraryChunkSizes, (sent, sizes) => {
       const bytes = concatBytes(
         sent.map((message) => writeMessagePrefix(concatBytes([new Uint8Array(messagePrefixBytes), message]))),

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ProtoError } from "#lib/protobuf/index.ts";
 import { bool, bytes, id, int, ints, key, keys, list, message, nested, string, strings } from "./proto.ts";
 import type { MessageOf, MessageType } from "./proto.ts";
@@ -85,7 +85,7 @@ describe("proto", () => {
     expect(() => Everything.encode({ binary: "☃" })).toThrow("binary string");
   });
 
-  test("messages round-trip", () => {
+  test("messages round-trip", async () => {
     const leaf = fc.record({ number: fc.maxSafeInteger(), text: fc.string() });
     // fast-check's own arbitrary takes seconds to build.
     const anyCharacter = fc
@@ -105,11 +105,13 @@ describe("proto", () => {
       leaf: fc.option(leaf, { nil: undefined }),
       leaves: fc.array(leaf),
     });
-    fc.assert(fc.property(everything, (value) => expect(Everything.decode(Everything.encode(value))).toEqual(value)));
+    await fc.assert(
+      fc.property(everything, (value) => expect(Everything.decode(Everything.encode(value))).toEqual(value)),
+    );
   });
 
-  test("any input yields a message or a ProtoError", () => {
-    fc.assert(
+  test("any input yields a message or a ProtoError", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (noise) => {
         try {
           Everything.decode(noise);

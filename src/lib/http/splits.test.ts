@@ -1,6 +1,6 @@
 /** Any split of any message gives the same result, even if the socket is not read while the connection is paused. */
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { splitIntoChunks, arbitraryChunkSizes } from "#test/support/splits.ts";
 import { readClientHello } from "./client-hello.ts";
 import { Http1ClientConnection } from "./http1/client-connection.ts";
@@ -101,7 +101,7 @@ function http1Text(startLine: string, { chunks, trailers, hasLength }: Message):
 }
 
 describe("HTTP/1.1", () => {
-  test("a server reads pipelined requests", () => {
+  test("a server reads pipelined requests", async () => {
     const requests = fc.array(fc.tuple(fc.constantFrom("", "\r\n"), message), { minLength: 1, maxLength: 3 });
     const property = fc.property(requests, arbitraryChunkSizes, (sent, sizes) => {
       const reader = new SlowReader();
@@ -117,10 +117,10 @@ describe("HTTP/1.1", () => {
       expect(reader.received).toEqual(sent.map(([, each]) => expected(each)));
       expect([connection.isIdle, connection.isOver, connection.hasPartialHead]).toEqual([true, false, false]);
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 
-  test("a client reads a response after interim responses", () => {
+  test("a client reads a response after interim responses", async () => {
     const property = fc.property(fc.nat(2), message, arbitraryChunkSizes, (interims, sent, sizes) => {
       const reader = new SlowReader();
       const connection = new Http1ClientConnection({ onChange });
@@ -139,10 +139,10 @@ describe("HTTP/1.1", () => {
       expect([statuses, reader.received]).toEqual([[...Array<number>(interims).fill(103), 200], [expected(sent)]]);
       expect(connection.canRequest).toBe(true);
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 
-  test("a server rejects or parses a corrupted request in the same way for any chunking", () => {
+  test("a server rejects or parses a corrupted request in the same way for any chunking", async () => {
     const small = message.filter(({ chunks }) => chunks.join("").length < 100);
     const damage = fc.tuple(fc.nat(), fc.constantFrom("", "\r", "\n", " ", ":", "\0", "f"));
     const outcome = (bytes: Uint8Array, sizes: readonly number[]) => {
@@ -157,11 +157,11 @@ describe("HTTP/1.1", () => {
       const bytes = bytesOf(text.slice(0, at) + replacement + text.slice(at + 1));
       expect(outcome(bytes, sizes)).toEqual(outcome(bytes, [bytes.length]));
     });
-    fc.assert(property, { numRuns: 2_000 });
+    await fc.assert(property, { numRuns: 2_000 });
   });
 });
 
-test("the HTTP/2 client and server parse concurrent streams", () => {
+test("the HTTP/2 client and server parse concurrent streams", async () => {
   const send = (writer: BodyWriter, { chunks, trailers }: Message): void => {
     for (const each of chunks) writer.write(bytesOf(each));
     writer.end(trailers);
@@ -192,7 +192,7 @@ test("the HTTP/2 client and server parse concurrent streams", () => {
     expect(ofServer.received).toEqual(sent.map(([request]) => expected(request)));
     expect(ofClient.received).toEqual(sent.map(([, response]) => expected(response)));
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 describe("a connection preamble parser", () => {
@@ -234,19 +234,19 @@ describe("a connection preamble parser", () => {
     ],
   ];
 
-  test.each([...cases])("waits for all of %s, and ignores what follows", (_, read, messages, result) => {
+  test.each([...cases])("waits for all of %s, and ignores what follows", async (_, read, messages, result) => {
     const property = fc.property(messages, fc.uint8Array(), (bytes, following) => {
       const early = new Set(Array.from(bytes.keys(), (length) => read(bytes.subarray(0, length))));
       expect([...early]).toEqual(["incomplete"]);
       expect(read(Buffer.concat([bytes, following]))).toMatchObject(result);
     });
-    fc.assert(property, { numRuns: 30 });
+    await fc.assert(property, { numRuns: 30 });
   });
 
-  test.each([...cases])("does not throw for any corruption of %s", (_, read, messages) => {
+  test.each([...cases])("does not throw for any corruption of %s", async (_, read, messages) => {
     const property = fc.property(messages, fc.nat(), fc.nat(255), (bytes, position, byte) => {
       expect(read(bytes.with(position % bytes.length, byte))).toBeDefined();
     });
-    fc.assert(property, { numRuns: 500 });
+    await fc.assert(property, { numRuns: 500 });
   });
 });

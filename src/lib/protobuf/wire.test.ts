@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ProtoError, WireReader } from "./wire-reader.ts";
 import { WireWriter } from "./wire-writer.ts";
 
@@ -18,9 +18,9 @@ test.each([
   expect(written((writer) => writer.varint(1, value)).toHex()).toBe(hex);
 });
 
-test("integers round-trip", () => {
+test("integers round-trip", async () => {
   const unsigned = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.maxSafeInteger(), fc.integer()), unsigned, (number, big) => {
       const reader = new WireReader(
         written((writer) => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import zlib from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type ByteStream, streamFromChunks } from "#lib/base/index.ts";
 import { splitIntoChunks, arbitraryChunkSizes } from "#test/support/splits.ts";
 import { createCompressor, createDecompressor } from "./header-compression.ts";
@@ -82,7 +82,7 @@ describe("header compression", () => {
   });
 });
 
-test("frames round-trip", () => {
+test("frames round-trip", async () => {
   const headers = fc.dictionary(fc.stringMatching(/^[a-z-]{1,20}$/), fc.stringMatching(/^[ -~]{0,40}$/));
   const id = fc.integer({ min: 1, max: 0x7fffffff });
   const frame: fc.Arbitrary<SendableFrame> = fc.oneof(
@@ -101,7 +101,7 @@ test("frames round-trip", () => {
       fin: fc.boolean(),
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(frame, { maxLength: 10 }), (frames) => {
       const compress = createCompressor();
       const decompress = createDecompressor();
@@ -118,7 +118,7 @@ test("frames round-trip", () => {
 describe("a connection", () => {
   test("parses the same streams for any chunking", async () => {
     const payloads = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 3 });
-    const property = fc.asyncProperty(payloads, arbitraryChunkSizes, async (sent, sizes) => {
+    const property = fc.property(payloads, arbitraryChunkSizes, async (sent, sizes) => {
       const compress = createCompressor();
       const frames = sent.flatMap((payload, index): SendableFrame[] => [
         { type: "synStream", streamId: 2 * index + 1, headers: { index: String(index) }, fin: false },

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { streamFromChunks } from "#lib/base/index.ts";
 import { splitIntoChunks, arbitraryChunkSizes } from "#test/support/splits.ts";
 import { fileEntry, readTar, writeTar } from "./index.ts";
@@ -7,7 +7,7 @@ import { fileEntry, readTar, writeTar } from "./index.ts";
 test("names and contents of any size round-trip with any chunking, even if some content is not read", async () => {
   const name = fc.stringMatching(/^[a-zé한 ]{1,60}(\/[a-zé한]{1,120}){0,8}$/u);
   const file = fc.record({ name, content: fc.uint8Array({ maxLength: 1100, size: "max" }), isRead: fc.boolean() });
-  const roundTrip = fc.asyncProperty(fc.array(file, { maxLength: 4 }), arbitraryChunkSizes, async (files, sizes) => {
+  const roundTrip = fc.property(fc.array(file, { maxLength: 4 }), arbitraryChunkSizes, async (files, sizes) => {
     const archive = await Array.fromAsync(writeTar(files.map((each) => fileEntry(each.name, 0o644, each.content))));
     const found: unknown[] = [];
     for await (const { entry, content } of readTar(streamFromChunks(splitIntoChunks(Buffer.concat(archive), sizes)))) {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { concatBytes, createByteReader, streamFromChunks } from "#lib/base/index.ts";
 import { splitIntoChunks, arbitraryChunkSizes } from "#test/support/splits.ts";
 import { acceptKeyOf, createWebSocket, fragmentsMax, type WebSocketRole } from "./connection.ts";
@@ -52,7 +52,7 @@ describe.each([...roles])("a $type", (role) => {
   test("parses the same messages for any chunking", async () => {
     const fragment = fc.constantFrom(0, 1, 125, 126, 300).map((length) => "x".repeat(length));
     const messages = fc.array(fc.array(fragment, { minLength: 1, maxLength: 3 }), { maxLength: 3 });
-    const property = fc.asyncProperty(messages, arbitraryChunkSizes, async (sent, sizes) => {
+    const property = fc.property(messages, arbitraryChunkSizes, async (sent, sizes) => {
       const frames = sent.flatMap((fragments) =>
         fragments.map((each, index) =>
           frame((index === fragments.length - 1 ? final : more) | (index === 0 ? opcodes.binary : 0), each),

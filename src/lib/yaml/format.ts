@@ -16,6 +16,9 @@ export function formatYaml(value: unknown, { sortsKeys, indentsLists }: YamlStyl
     seqNoIndent: !indentsLists,
     quoteStyle: "double",
     lineWidth: -1,
+    // The input has passed its limits already, and without aliases the output grows only with the input.
+    maxDepth: Infinity,
+    maxOutputLength: Infinity,
   });
 }
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeNdp, encodeNdp } from "./ndp.ts";
 import { gratuitousAnnouncement, neighborReplyTo, neighborProbeFor } from "./packets.ts";
 
@@ -22,10 +22,10 @@ test("a solicitation goes to the solicited-node group, and the reply identifies 
   }
 });
 
-test("routed packets are ignored, and malformed options do not break the decoder", () => {
+test("routed packets are ignored, and malformed options do not break the decoder", async () => {
   const { bytes } = encodeNdp(gratuitousAnnouncement(address, own), "fe80::1");
   expect(decodeNdp(bytes.with(7, 254))).toBeUndefined();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array(), (options) => {
       const packet = decodeNdp(Uint8Array.of(...bytes.subarray(0, 64), ...options));
       expect(packet?.sender.hardwareAddress.length ?? 6).toBe(6);

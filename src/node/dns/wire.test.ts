@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import packet, { type Packet } from "dns-packet";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   AnswerEncoder,
   datagramBytesMax,
@@ -168,8 +168,8 @@ describe("queries", () => {
     expect(decodeQuery(message)).toBeUndefined();
   });
 
-  test("never throws on arbitrary bytes", () => {
-    fc.assert(
+  test("never throws on arbitrary bytes", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 120 }), (bytes) => {
         decodeQuery(bytes);
         locateRecords(bytes);
@@ -178,9 +178,9 @@ describe("queries", () => {
     );
   });
 
-  test("a corrupt query is decoded or rejected, and never read past its end", () => {
+  test("a corrupt query is decoded or rejected, and never read past its end", async () => {
     const message = encodeQuery({ id: 1, name: "web.default.svc.cluster.local", type: recordTypes.A });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(message.length - 1), fc.nat(255), fc.nat(message.length), (at, value, length) => {
         const damaged = message.slice(0, length);
         if (at < length) damaged[at] = value;

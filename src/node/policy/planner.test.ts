@@ -3,7 +3,7 @@
  * evaluated as the kernel would, on a table that has received every change.
  */
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type {
@@ -316,34 +316,37 @@ const packets: readonly Packet[] = ends.flatMap((from) =>
 );
 
 describe("a node's NetworkPolicy rules", () => {
-  test.each(["IPv4", "IPv6"] as const)("allow exactly what the policies allow, after every change: %s", (family) => {
-    const isOwn = ({ from }: Packet) => parseIp(from)!.family === family;
-    fc.assert(
-      fc.property(
-        allPods,
-        fc.array(fc.array(step, { maxLength: 6 }), { minLength: 1, maxLength: 5 }),
-        (pods, turns) => {
-          const cluster = new Cluster();
-          const planner = new PolicyPlanner(family);
-          const table = new Table();
-          const subject = { family, cluster, planner };
-          for (const pod of pods) perform({ type: "pod", pod, isGone: false }, subject);
-          for (const steps of turns) {
-            for (const each of steps) perform(each, subject);
-            table.apply(planner.takeChange());
-            const wrong = packets.filter((each) => isOwn(each) && table.allows(each) !== cluster.allows(each));
-            expect(wrong).toEqual([]);
-          }
-          const fresh = new Table();
-          fresh.apply(planner.takeAll());
-          expect(fresh.pods).toEqual(table.pods);
-          expect([...fresh.chains.keys()].sort()).toEqual([...table.chains.keys()].sort());
-          expect([...fresh.sets.keys()].sort()).toEqual([...table.sets.keys()].sort());
-        },
-      ),
-      { numRuns: 50 },
-    );
-  });
+  test.each(["IPv4", "IPv6"] as const)(
+    "allow exactly what the policies allow, after every change: %s",
+    async (family) => {
+      const isOwn = ({ from }: Packet) => parseIp(from)!.family === family;
+      await fc.assert(
+        fc.property(
+          allPods,
+          fc.array(fc.array(step, { maxLength: 6 }), { minLength: 1, maxLength: 5 }),
+          (pods, turns) => {
+            const cluster = new Cluster();
+            const planner = new PolicyPlanner(family);
+            const table = new Table();
+            const subject = { family, cluster, planner };
+            for (const pod of pods) perform({ type: "pod", pod, isGone: false }, subject);
+            for (const steps of turns) {
+              for (const each of steps) perform(each, subject);
+              table.apply(planner.takeChange());
+              const wrong = packets.filter((each) => isOwn(each) && table.allows(each) !== cluster.allows(each));
+              expect(wrong).toEqual([]);
+            }
+            const fresh = new Table();
+            fresh.apply(planner.takeAll());
+            expect(fresh.pods).toEqual(table.pods);
+            expect([...fresh.chains.keys()].sort()).toEqual([...table.chains.keys()].sort());
+            expect([...fresh.sets.keys()].sort()).toEqual([...table.sets.keys()].sort());
+          },
+        ),
+        { numRuns: 50 },
+      );
+    },
+  );
 });
 
 test("a pod whose status still lists a former address cannot lift the policy of that address", () => {

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { overwriteOf, Store, type StoreCommand, type TxnRequest } from "#store/mvcc/index.ts";
 import { decodeCommand, encodeCommand } from "./command-codec.ts";
 
@@ -11,11 +11,11 @@ const update = (modRevision: number, value: Uint8Array, lease = 0): TxnRequest =
   failure: [{ type: "range", key }],
 });
 
-test("an overwrite has the effect of its transaction, even if other writes come first", () => {
+test("an overwrite has the effect of its transaction, even if other writes come first", async () => {
   const value = fc.uint8Array({ minLength: 29, maxLength: 30, max: 1 });
   const write = fc.record({ value, lease: fc.nat(1), isBatched: fc.boolean() });
   let overwrites = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(write, { maxLength: 30 }), (writes) => {
       const own = new Store();
       const other = new Store();

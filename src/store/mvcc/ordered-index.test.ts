@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OrderedIndex } from "./ordered-index.ts";
 
 interface Item {
@@ -17,9 +17,9 @@ function scan(index: OrderedIndex<Item>, from: string, to: string | undefined, l
   return seen;
 }
 
-test("stays sorted through inserts and removals in any order", () => {
+test("stays sorted through inserts and removals in any order", async () => {
   let largest = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(keys, fc.nat(3_000), fc.string(), fc.option(fc.string(), { nil: undefined }), (list, cut, from, to) => {
       const index = new OrderedIndex<Item>();
       for (const key of list) index.insert({ key });

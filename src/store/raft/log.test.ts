@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RaftLog } from "./log.ts";
 import type { Entry } from "./messages.ts";
 
@@ -68,9 +68,9 @@ test("slice() returns at least one entry, however large", () => {
   expect(target.slice(2, 10).map(({ index }) => index)).toEqual([2, 3]);
 });
 
-test("agreement() returns an index at which logs with a common prefix may still match", () => {
+test("agreement() returns an index at which logs with a common prefix may still match", async () => {
   const history = fc.array(fc.integer({ min: 1, max: 4 }), { maxLength: 6 }).map((list) => list.sort());
-  fc.assert(
+  await fc.assert(
     fc.property(history, history, history, (shared, left, right) => {
       const least = shared.at(-1) ?? 1;
       const [ours, theirs] = [left, right].map((tail) => log(...shared, ...tail.filter((term) => term >= least)));

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isJoint, isMembershipOf, isValidMembership, leaveJoint, planConfChange } from "./membership.ts";
 import type { Configuration } from "./messages.ts";
 import { memberIdsOf, voteResult } from "./quorum.ts";
@@ -12,8 +12,8 @@ const membership = fc.tuple(ids, ids).map(([voters, others]) => ({
 const simple = membership.map(({ voters, learners }) => ({ voters: [voters], learners }));
 const chosen = fc.uniqueArray(fc.integer({ min: 1, max: 7 }));
 
-test("quorums of consecutive configurations always overlap", () => {
-  fc.assert(
+test("quorums of consecutive configurations always overlap", async () => {
+  await fc.assert(
     fc.property(simple, membership, chosen, (current, target, some) => {
       const next = planConfChange(current, target);
       const steps = [current, next, ...(isJoint(next) ? [leaveJoint(next)] : [])];
@@ -27,8 +27,8 @@ test("quorums of consecutive configurations always overlap", () => {
   );
 });
 
-test("every membership change reaches its target configuration in at most two steps", () => {
-  fc.assert(
+test("every membership change reaches its target configuration in at most two steps", async () => {
+  await fc.assert(
     fc.property(simple, membership, (current, target) => {
       const next = planConfChange(current, target);
       expect(isMembershipOf(isJoint(next) ? leaveJoint(next) : next, target)).toBe(true);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isVoter, memberIdsOf, quorumValue, voteResult } from "./quorum.ts";
 
 const ids = fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { maxLength: 7 });
@@ -16,8 +16,8 @@ function everyMajority(lists: readonly (readonly number[])[], holds: (id: number
 }
 
 describe("quorumValue", () => {
-  test("is the highest value reached by a majority of each voter set", () => {
-    fc.assert(
+  test("is the highest value reached by a majority of each voter set", async () => {
+    await fc.assert(
       fc.property(voters, values, (lists, valueOf) => {
         const reached = quorumValue(lists, (id) => valueOf[id]!);
         const candidates = [...valueOf, Number.POSITIVE_INFINITY];
@@ -27,8 +27,8 @@ describe("quorumValue", () => {
     );
   });
 
-  test("never decreases when a member's value grows", () => {
-    fc.assert(
+  test("never decreases when a member's value grows", async () => {
+    await fc.assert(
       fc.property(voters, values, fc.integer({ min: 1, max: 9 }), fc.nat(9), (lists, valueOf, id, more) => {
         const raised = valueOf.with(id, valueOf[id]! + more);
         const before = quorumValue(lists, (member) => valueOf[member]!);
@@ -46,8 +46,8 @@ describe("quorumValue", () => {
 });
 
 describe("voteResult", () => {
-  test("is won or lost exactly when missing votes cannot change it", () => {
-    fc.assert(
+  test("is won or lost exactly when missing votes cannot change it", async () => {
+    await fc.assert(
       fc.property(voters, votes, (lists, voteOf) => {
         const result = voteResult(lists, (id) => voteOf[id]);
         const couldWin = everyMajority(lists, (id) => voteOf[id] !== false);
@@ -57,8 +57,8 @@ describe("voteResult", () => {
     );
   });
 
-  test("any two quorums intersect", () => {
-    fc.assert(
+  test("any two quorums intersect", async () => {
+    await fc.assert(
       fc.property(voters, votes, (lists, voteOf) => {
         fc.pre(lists.some((list) => list.length > 0));
         const one = voteResult(lists, (id) => voteOf[id] === true);

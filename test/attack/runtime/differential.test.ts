@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { release } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { abisOf, numberOfCall, systemCalls } from "#lib/linux/index.ts";
 import { architecture } from "#lib/linux/io.ts";
 import { capabilityNames, resolveCapabilities } from "#node/runtime/embedded/capabilities.ts";
@@ -38,12 +38,11 @@ import {
 
 const imageCount = 30;
 const batchSize = 10;
-const containers = fc.sample(generatedContainer(imageCount), {
+const containers = await fc.sample(fc.noBias(generatedContainer(imageCount)), {
   seed: firstSeed,
   numRuns: isLongRun ? 500 : 100,
-  unbiased: true,
 });
-const images = fc.sample(generatedImage, { seed: firstSeed, numRuns: imageCount, unbiased: true });
+const images = await fc.sample(fc.noBias(generatedImage), { seed: firstSeed, numRuns: imageCount });
 const imageName = (index: number) => `kubun.test/generated:${index}`;
 
 /** What a container can do, or why its runtime did not start it. */

@@ -1,5 +1,5 @@
 /** Generates images and containers that are as hostile or unusual as a pod spec allows, and the probe that runs in them. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { ContainerSecurity, SandboxConfig } from "#node/runtime/index.ts";
 
 /** Symlink targets by path. */

@@ -1,6 +1,6 @@
 module kubun.dev/test/yaml-reader
 
-go 1.26.0
+go 1.27.0
 
 require sigs.k8s.io/yaml v1.6.0
 

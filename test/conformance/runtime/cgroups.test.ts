@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { signals } from "#lib/linux/index.ts";
 import { detectCgroups } from "#lib/linux/io.ts";
 import { signalCgroup } from "#node/runtime/embedded/cgroup.ts";
@@ -50,9 +50,9 @@ const shapes = [
   ...(["flat", "child", "delegating"] as const).map((nesting) => ({ privileged: true, nesting })),
 ] as const;
 
-const cases: readonly Case[] = fc
-  .sample(generatedResources, { seed: firstSeed, numRuns: 3 * shapes.length, unbiased: true })
-  .map((resources, index) => ({ ...shapes[index % shapes.length]!, resources }));
+const cases: readonly Case[] = (
+  await fc.sample(fc.noBias(generatedResources), { seed: firstSeed, numRuns: 3 * shapes.length })
+).map((resources, index) => ({ ...shapes[index % shapes.length]!, resources }));
 
 /** containerd gives a privileged container the host's cgroup namespace, so the scripts look up the container's cgroup. */
 const startScript = ({ nesting }: Case) => `

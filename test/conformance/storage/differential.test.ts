@@ -1,6 +1,6 @@
 /** Sends random commands to the store and to the reference implementation, and compares the results. */
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeCommand, encodeCommand } from "#store/member/command-codec.ts";
 import { Store, StorageError } from "#store/mvcc/index.ts";
 import type { ApplyResult, StoreCommand, Compare, Op, StorageEvent, TxnRequest } from "#store/mvcc/index.ts";
@@ -97,9 +97,9 @@ const command: fc.Arbitrary<StoreCommand> = fc.oneof(
 const grantOne: StoreCommand = { type: "leaseGrant", id: 1, ttlSeconds: 10 };
 const runs = 1_000;
 
-test(`store and reference agree on ${runs} random histories`, () => {
+test(`store and reference agree on ${runs} random histories`, async () => {
   let writes = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(command, { minLength: 1, maxLength: 40, size: "max" }), fc.boolean(), (commands, collects) => {
       const store = new Store();
       const model = new ModelStore();
@@ -117,8 +117,8 @@ test(`store and reference agree on ${runs} random histories`, () => {
   expect(writes).toBeGreaterThan(runs * 3);
 });
 
-test("a command round-trips through its encoding", () => {
-  fc.assert(
+test("a command round-trips through its encoding", async () => {
+  await fc.assert(
     fc.property(command.filter(isAcceptable), (original) => {
       const store = new Store();
       const copy = new Store();

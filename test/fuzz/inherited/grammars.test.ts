@@ -1,6 +1,6 @@
 /** Puts inherited names into strings that have a grammar, and bounds each parser's CPU time and memory. */
 import { afterAll, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { measureCpuTime } from "../../support/cpu-time.ts";
 import { grammars } from "./grammars.ts";
 import { inheritedNames, replaceWords, withOrdinaryNames } from "./names.ts";
@@ -29,18 +29,19 @@ function parse(grammar: string, text: string): Promise<string> {
 }
 
 /** Returns each replacement of one word, and random replacements of several. */
-function mutationsOf(valid: string): ReadonlySet<string> {
+async function mutationsOf(valid: string): Promise<ReadonlySet<string>> {
   const single = inheritedNames.flatMap((name) =>
     Array.from(valid, (_, at) => replaceWords(valid, (index) => (index === at ? name : undefined))),
   );
   const names = fc.array(fc.option(fc.constantFrom(...inheritedNames), { freq: 2, nil: undefined }), { minLength: 32 });
-  return new Set([...fc.sample(names, 40).map((each) => replaceWords(valid, (index) => each[index])), ...single]);
+  const samples = await fc.sample(names, { numRuns: 40 });
+  return new Set([...samples.map((each) => replaceWords(valid, (index) => each[index])), ...single]);
 }
 
 test.each(Object.entries(grammars))("%s treats inherited names like other words", async (grammar, [, ...inputs]) => {
   for (const valid of inputs) {
     expect(await parse(grammar, valid)).toStartWith("returns");
-    for (const text of mutationsOf(valid)) {
+    for (const text of await mutationsOf(valid)) {
       const expected = withOrdinaryNames(await parse(grammar, withOrdinaryNames(text)));
       expect(withOrdinaryNames(await parse(grammar, text)), text).toBe(expected);
     }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { KubeObject } from "#api/index.ts";
 import { InformerCache } from "./informer-cache.ts";
 import type { InformerChange } from "../types.ts";
@@ -38,13 +38,13 @@ describe("InformerCache", () => {
     expect([cache.put(object("a", 1)), cache.delete(object("b", 1))]).toEqual([[], []]);
   });
 
-  test("cached objects and indexes match a replay of all changes", () => {
+  test("cached objects and indexes match a replay of all changes", async () => {
     const step = fc.record({
       name: fc.constantFrom("a", "b", "c"),
       color: fc.constantFrom("red", "green"),
       type: fc.constantFrom("put", "delete", "replace"),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const cache = new InformerCache<KubeObject>();
         cache.addIndex("color", (each) => [each.metadata.labels!["color"]!]);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   reflectorBackoff,
   initialReflectorState,
@@ -51,9 +51,9 @@ describe("stepReflector", () => {
     expect(recovered).toMatchObject({ type: "listing" });
   });
 
-  test("the backoff grows to a maximum, and an event resets it", () => {
+  test("the backoff grows to a maximum, and an event resets it", async () => {
     const chance = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(chance, { minLength: 1, maxLength: 20 }), (chances) => {
         let state: ReflectorState = initialReflectorState;
         for (const [index, each] of chances.entries()) {

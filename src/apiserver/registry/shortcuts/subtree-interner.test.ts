@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { KubeObject } from "#api/index.ts";
 import { SubtreeInterner } from "./subtree-interner.ts";
 
@@ -21,9 +21,9 @@ test("objects with the same owner share identical subtrees", () => {
   expect((b.spec as { list: object[] }).list[0]).toBe((a.spec as { list: object[] }).list[0]);
 });
 
-test("interning never changes an object's content", () => {
+test("interning never changes an object's content", async () => {
   const json = fc.dictionary(fc.constantFrom("a", "b", "constructor", "0"), fc.jsonValue({ maxDepth: 3 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(json, { minLength: 2, maxLength: 4 }), (values) => {
       const sharing = new SubtreeInterner();
       const given = values.map((spec, index) => copy(owned(`n${index}`, { spec })));

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { findCondition, type Manifest } from "#api/index.ts";
 import type { Deployment, DeploymentSpec, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
@@ -181,14 +181,14 @@ const surelyAvailable = (replicaSets: readonly Manifest<ReplicaSet>[]) =>
   sum(replicaSets.map(retainedAvailableReplicas));
 
 describe("rolling update", () => {
-  test("respects maxSurge and maxUnavailable, and converges", () => {
+  test("respects maxSurge and maxUnavailable, and converges", async () => {
     const input = fc.record({
       replicas: fc.integer({ min: 0, max: 12 }),
       maxSurge: size,
       maxUnavailable: size,
       steps: fc.array(step, { maxLength: 60 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(input, ({ replicas, maxSurge, maxUnavailable, steps }) => {
         const simulation = new Simulation(
           newDeployment({ replicas, strategy: { type: "RollingUpdate", rollingUpdate: { maxSurge, maxUnavailable } } }),
@@ -313,7 +313,7 @@ describe("scaling", () => {
     expect(simulation.sizes).toEqual({ v1: 0, v2: 30 });
   });
 
-  test("converges to the desired replica count from any rollout state", () => {
+  test("converges to the desired replica count from any rollout state", async () => {
     const input = fc.record({
       sizes: fc.array(fc.integer({ min: 0, max: 20 }), { minLength: 1, maxLength: 6 }),
       steps: fc.array(step, { maxLength: 30 }),
@@ -322,7 +322,7 @@ describe("scaling", () => {
         { type: "RollingUpdate", rollingUpdate: { maxSurge: "30%", maxUnavailable: 1 } },
       ),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(input, ({ sizes, steps, strategy }) => {
         const simulation = new Simulation(newDeployment({ strategy }));
         simulation.settle();

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { namespacedMeta } from "#test/support/live-objects.ts";
@@ -196,13 +196,13 @@ describe("planSlices", () => {
     expect(slices.writes).toBe(1);
   });
 
-  test("after any sequence of changes, the slices hold exactly the model's endpoints, each once, and no slice is too large", () => {
+  test("after any sequence of changes, the slices hold exactly the model's endpoints, each once, and no slice is too large", async () => {
     const state = fc.array(
       fc.record({ id: fc.nat(300), ready: fc.boolean(), deleting: fc.boolean(), port: fc.constantFrom(8080, 9090) }),
       { maxLength: 320 },
     );
     const service = testService({ ports: [{ name: "web", port: 80, targetPort: "http", protocol: "TCP" }] });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(state, { minLength: 1, maxLength: 5 }), (history) => {
         const slices = new Slices();
         for (const members of history) {

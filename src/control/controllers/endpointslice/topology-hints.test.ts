@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Node } from "#api/types/core.v1.ts";
 import type { Endpoint } from "#api/types/discovery.v1.ts";
 import { liveMeta } from "#test/support/live-objects.ts";
@@ -27,10 +27,10 @@ test("there are no hints if they would overload an endpoint", () => {
   expect(hints("abca", { a: 1, b: 1, c: 1 })).toStartWith("Unable to allocate");
 });
 
-test("with hints, no endpoint gets more than 1.2 times its share of traffic", () => {
+test("with hints, no endpoint gets more than 1.2 times its share of traffic", async () => {
   const size = fc.integer({ min: 1, max: 8 });
   const zones = fc.array(fc.constantFrom("a", "b", "c", "d"), { minLength: 3, maxLength: 60, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(zones, fc.record({ a: size, b: size, c: size }), (given, sizes) => {
       const result = hints(given.join(""), sizes);
       fc.pre(!result.startsWith("Unable"));

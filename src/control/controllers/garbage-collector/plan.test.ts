@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import { expireCaches, expiryIntervalMs } from "#lib/cache/index.ts";
 import { OwnerGraph, type GraphNode } from "./graph.ts";
@@ -145,10 +145,10 @@ describe("OwnerGraph", () => {
     expect(graph.delete("b")).toEqual(["o"]);
   });
 
-  test("after any sequence of changes the dependents match the owner references", () => {
+  test("after any sequence of changes the dependents match the owner references", async () => {
     const uids = ["a", "b", "c", "d"];
     const step = fc.record({ uid: fc.constantFrom(...uids), owners: fc.subarray(uids), remove: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const graph = new OwnerGraph();
         const model = new Map<string, readonly string[]>();

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { cidrOf } from "#lib/base/index.ts";
 import { formatTime } from "#api/index.ts";
 import type { Node, NodeCondition, Taint, Toleration } from "#api/types/core.v1.ts";
@@ -194,8 +194,8 @@ describe("pod CIDRs", () => {
     expect(pool.take("e")).toBe("10.42.1.0/24");
   });
 
-  test("are never assigned twice", () => {
-    fc.assert(
+  test("are never assigned twice", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 16, max: 24 }), fc.integer({ min: 0, max: 6 }), (prefixLength, bits) => {
         const pool = new CidrPool(cidrOf(`10.0.0.0/${prefixLength}`), prefixLength + bits);
         const given: string[] = [];

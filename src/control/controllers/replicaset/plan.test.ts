@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { findCondition } from "#api/index.ts";
 import type { ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
@@ -70,7 +70,7 @@ describe("planReplicas", () => {
     expect(planFor(leaving, [])).toEqual({ create: 0, remove: [] });
   });
 
-  test("converges from any state, and never has more active pods than replicas", () => {
+  test("converges from any state, and never has more active pods than replicas", async () => {
     const state = fc.record({
       replicas: fc.integer({ min: 0, max: 12 }),
       pods: fc.array(
@@ -82,7 +82,7 @@ describe("planReplicas", () => {
         { maxLength: 15 },
       ),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(state, ({ replicas, pods }) => {
         let owned = pods.map((input, index) => testPod(`p${index}`, input as TestPodOptions));
         for (let round = 0; round < 3; round++) {
@@ -133,17 +133,17 @@ describe("rankForDeletion", () => {
     expect(first({ nodeName: "empty" }, { nodeName: "full" }, related)).toBe("b");
   });
 
-  test("is a total order: the order of the input does not matter", () => {
+  test("is a total order: the order of the input does not matter", async () => {
     const input = fc.record({
       ready: fc.boolean(),
       restarts: fc.nat(3),
       createdMs: fc.nat(1e6).map((each) => startMs + each),
     });
-    fc.assert(
-      fc.property(fc.array(input, { maxLength: 8 }), fc.infiniteStream(fc.nat()), (each, order) => {
+    await fc.assert(
+      fc.property(fc.array(input, { maxLength: 8 }), fc.iterator(fc.nat()), (each, order) => {
         const pods = each.map((one, index) => testPod(`p${index}`, one));
         const shuffled = [...pods]
-          .map((pod) => ({ pod, at: order.next().value }))
+          .map((pod) => ({ pod, at: order.next().value! }))
           .sort((a, b) => a.at - b.at)
           .map(({ pod }) => pod);
         const names = (of: readonly Pod[]) => rankForDeletion(of, pods, startMs + 1e7).map((pod) => pod.metadata.name);

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Draft } from "#api/index.ts";
 import type { ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
@@ -33,8 +33,8 @@ const step = fc.record({
   }),
 });
 
-test("the incremental pod counts always equal a full recount", () => {
-  fc.assert(
+test("the incremental pod counts always equal a full recount", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const pods = testInformer<Pod>();
       const podCounter = new PodCounter(pods, "ReplicaSet");

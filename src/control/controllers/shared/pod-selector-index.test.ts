@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { keyOf, type KubeObject, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
@@ -22,8 +22,8 @@ const step = fc.oneof(
   fc.record({ type: fc.constant("service" as const), name, namespace, selector, isGone: fc.boolean() }),
 );
 
-test("the selector-to-pod and pod-to-selector indexes stay consistent after any changes", () => {
-  fc.assert(
+test("the selector-to-pod and pod-to-selector indexes stay consistent after any changes", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const pods = testInformer<Pod>();
       const services = testInformer<Service & { readonly by?: LabelSelector }>();

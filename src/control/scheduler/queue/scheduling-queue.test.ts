@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { namespacedMeta } from "#test/support/live-objects.ts";
 import type { PluginName } from "../configuration/profile.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { ClusterEventType } from "../state/cluster-state.ts";
 import { schedulerPlugins } from "../plugins/index.ts";
 import { PodTemplates } from "../state/pod-template.ts";
@@ -88,12 +88,12 @@ describe("SchedulingQueue", () => {
     expect(queue.size).toBe(0);
   });
 
-  test("the queue has the same pods as a simple model after random operations", () => {
+  test("the queue has the same pods as a simple model after random operations", async () => {
     const step = fc.record({
       type: fc.constantFrom("add", "delete", "refuse", "fail", "bind", "event", "refresh"),
       name: fc.constantFrom("a", "b", "c", "d"),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const queue = new SchedulingQueue(schedulerPlugins);
         const model = new Set<string>();

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { CompactHashMap } from "./table.ts";
 
 interface Entry {
@@ -10,10 +10,10 @@ interface Entry {
 const emptyTable = () => new CompactHashMap<Entry>((entry, key) => entry.key === key);
 const sorted = (entries: Iterable<Entry>) => [...entries].sort((a, b) => (a.key < b.key ? -1 : 1));
 
-test("behaves like a Map under any sequence of inserts and deletes", () => {
+test("behaves like a Map under any sequence of inserts and deletes", async () => {
   // Few enough keys to repeat, and enough to make the table grow and to cause collisions.
   const step = fc.record({ key: fc.nat(60).map((each) => `key-${each}`), isGone: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 300, size: "max" }), (steps) => {
       const table = emptyTable();
       const model = new Map<string, Entry>();

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   addressAt,
   canonicalIp,
@@ -17,9 +17,9 @@ import {
   splitHostPort,
 } from "./ip.ts";
 
-test("IP addresses round-trip through formatting and parsing", () => {
-  fc.assert(fc.property(fc.ipV4(), (text) => expect(formatIp(parseIp(text)!)).toBe(text)));
-  fc.assert(
+test("IP addresses round-trip through formatting and parsing", async () => {
+  await fc.assert(fc.property(fc.ipV4(), (text) => expect(formatIp(parseIp(text)!)).toBe(text)));
+  await fc.assert(
     fc.property(fc.ipV6(), (text) => {
       const address = parseIp(text)!;
       expect(parseIp(formatIp(address))).toEqual(address);
@@ -64,9 +64,9 @@ test("a CIDR block contains exactly its own addresses", () => {
     expect(parseCidr(text)).toBeUndefined();
 });
 
-test("addresses convert between bytes and canonical text", () => {
+test("addresses convert between bytes and canonical text", async () => {
   const address = fc.oneof(fc.ipV4(), fc.ipV6());
-  fc.assert(fc.property(address, (text) => expect(formatIpBytes(ipBytes(text))).toBe(canonicalIp(text)!)));
+  await fc.assert(fc.property(address, (text) => expect(formatIpBytes(ipBytes(text))).toBe(canonicalIp(text)!)));
 });
 
 test.each([

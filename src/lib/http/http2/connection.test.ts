@@ -1,6 +1,6 @@
 /** Feeds frames to a connection, and checks its output frames and events as lines of text. */
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { mulberry32 } from "#lib/base/fake-world.ts";
 import { frameFlags, frameTypes, FrameWriter, connectionPreface, uint32At } from "./frames.ts";
 import { HpackDecoder, HpackEncoder } from "./hpack.ts";
@@ -373,7 +373,7 @@ describe("http2", () => {
     expect(wire.end.error?.code).toBe(11);
   });
 
-  test("the result does not depend on how the input is split", () => {
+  test("the result does not depend on how the input is split", async () => {
     const record = (cut: (whole: Uint8Array) => Uint8Array[]): string[] => {
       const writer = new FrameWriter();
       const encoder = new HpackEncoder();
@@ -392,7 +392,7 @@ describe("http2", () => {
     };
     const whole = record((all) => [all]);
     expect(whole).toHaveLength(12);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), (seed) => {
         const random = mulberry32(seed);
         const cut = (all: Uint8Array): Uint8Array[] => {
@@ -410,8 +410,8 @@ describe("http2", () => {
     );
   });
 
-  test("any input either keeps the connection open or ends it with an error code", () => {
-    fc.assert(
+  test("any input either keeps the connection open or ends it with an error code", async () => {
+    await fc.assert(
       fc.property(
         fc.array(
           fc.record({

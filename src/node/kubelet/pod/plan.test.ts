@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Container, Pod, PodSpec, PodStatus } from "#api/types/core.v1.ts";
 import type { ContainerStatus, SandboxStatus } from "#node/runtime/index.ts";
 import { notResized } from "../resize/pod-resize.ts";
@@ -581,8 +581,8 @@ describe("after any sequence of events", () => {
     expect(machine.plan().actions.filter(({ type }) => type === "startContainer").length).toBeLessThanOrEqual(1);
   }
 
-  test("no container has two instances, restart counts increase, and the pod converges", () => {
-    fc.assert(
+  test("no container has two instances, restart counts increase, and the pod converges", async () => {
+    await fc.assert(
       fc.property(spec, fc.array(happening, { maxLength: 40 }), (given, events) => {
         const machine = new Machine(given);
         const attempts = new Map<string, number>();
@@ -613,8 +613,8 @@ describe("after any sequence of events", () => {
     );
   });
 
-  test("a terminating pod starts no containers and eventually stops", () => {
-    fc.assert(
+  test("a terminating pod starts no containers and eventually stops", async () => {
+    await fc.assert(
       fc.property(spec, fc.array(happening, { maxLength: 20 }), (given, events) => {
         const machine = new Machine(given);
         for (const event of events) happen(machine, event);
@@ -629,8 +629,8 @@ describe("after any sequence of events", () => {
     );
   });
 
-  test("planning is deterministic", () => {
-    fc.assert(
+  test("planning is deterministic", async () => {
+    await fc.assert(
       fc.property(spec, fc.array(happening, { maxLength: 20 }), (given, events) => {
         const machine = new Machine(given);
         for (const event of events) happen(machine, event);

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Pod } from "#api/types/core.v1.ts";
 import { namespacedMeta } from "#test/support/live-objects.ts";
 import { memoryShrinkBlocker, planResize, type ResizeStep } from "./plan.ts";
@@ -15,9 +15,9 @@ const podOf = (limits: readonly number[]): Pod => ({
   },
 });
 
-test("container CPU limits never exceed the pod limit during a resize, and end at the desired values", () => {
+test("container CPU limits never exceed the pod limit during a resize, and end at the desired values", async () => {
   const limits = fc.array(fc.oneof(fc.constant(0), fc.integer({ min: 1, max: 4000 })), { minLength: 3, maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(limits, limits, (before, after) => {
       const old = podOf(before);
       const pod = podOf(after);

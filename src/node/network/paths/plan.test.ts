@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { planForwarding } from "./forwarding.ts";
 import { keyPairOf, withoutDuplicateKeys } from "./keys.ts";
 import { type MeshMember, type NetworkRecord, parseNetworkRecord } from "./member.ts";
@@ -76,7 +76,7 @@ test("two nodes have no network path until both have published their network rec
   expect(pair.flatMap((self) => planPaths(inputOf(self, pair)))).toEqual([]);
 });
 
-test("both peers and their relay plan the same path, and a node that requires encryption uses only WireGuard", () => {
+test("both peers and their relay plan the same path, and a node that requires encryption uses only WireGuard", async () => {
   const numbers = [1, 2, 3, 4];
   const measurements = fc.dictionary(
     fc.constantFrom(...numbers.map((each) => `n${each}`)),
@@ -107,7 +107,7 @@ test("both peers and their relay plan the same path, and a node that requires en
     expect(there.relay.isServer).toBe(true);
     expect([a, b].flatMap((end) => pathOf(there.relay!, end, all).hops)).toEqual([...there.hops]);
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.tuple(...members), ([a, b, ...others]) => agree(a!, b!, ...others)),
     { numRuns: 1_000 },
   );

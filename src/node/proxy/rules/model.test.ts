@@ -3,7 +3,7 @@
  * must equal those of a fresh start, and packets must reach only endpoints that the API allows.
  */
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { notReady, ready, service, slice, terminating, testNode } from "#test/netns/objects.ts";
@@ -91,8 +91,8 @@ const aStep = fc.record({
 const vip = (name: string): string => `10.43.0.${name.charCodeAt(0)}`;
 const nodeOf = (address: string): string => (address.startsWith("10.42.0.") ? testNode : "node-2");
 
-test("incremental updates match a full sync, and packets reach only allowed endpoints", () => {
-  fc.assert(
+test("incremental updates match a full sync, and packets reach only allowed endpoints", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.array(aStep, { minLength: 1, maxLength: 3 }), { minLength: 1, maxLength: 12 }),
       (batches) => {

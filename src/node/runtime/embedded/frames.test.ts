@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   decodeAck,
   decodeMessage,
@@ -12,8 +12,8 @@ import {
   frameTypes,
 } from "./frames.ts";
 
-test("decodes frames however the stream is split", () => {
-  fc.assert(
+test("decodes frames however the stream is split", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.nat(2), fc.uint8Array({ maxLength: 300 })), { maxLength: 20 }),
       fc.array(fc.integer({ min: 1, max: 50 }), { minLength: 1 }),

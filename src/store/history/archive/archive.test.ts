@@ -1,6 +1,6 @@
 /** The archive, compared with a simple model that keeps all versions in a list. */
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { testDirectory } from "#test/support/test-directory.ts";
@@ -41,8 +41,8 @@ function modelAt(changes: readonly ArchivedChange[], revision: number): Record<s
   return Object.fromEntries([...state].toSorted(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-test("the state at every revision is preserved, even after the oldest revisions are pruned", () => {
-  fc.assert(
+test("the state at every revision is preserved, even after the oldest revisions are pruned", async () => {
+  await fc.assert(
     fc.property(story, fc.nat(100), (told, share) => {
       const changes = told.map(([key, text], index) => change(key, index + 1, text ?? undefined));
       const floor = 1 + Math.floor(((changes.length - 1) * share) / 100);

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { join } from "node:path";
 import { testDirectory } from "#test/support/test-directory.ts";
 import { HistoryArchive } from "./archive.ts";
@@ -11,8 +11,8 @@ const shared = "a text that all versions share, so that each one is stored as a 
 /** One version per revision, or null for a deletion. */
 const story = fc.array(fc.option(fc.constantFrom("old", "old one", "other"), { freq: 10 }), { maxLength: 80 });
 
-test("each version changes as it would by itself, whichever of its neighbors change", () => {
-  fc.assert(
+test("each version changes as it would by itself, whichever of its neighbors change", async () => {
+  await fc.assert(
     fc.property(story, (texts) => {
       const path = join(testDirectory(), "history.db");
       const written = new HistoryArchive(path, "cluster", forever);

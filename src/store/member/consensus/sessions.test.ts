@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isProposalResolved, ProposalSessions } from "./sessions.ts";
 import type { ProposalOrigin } from "./sessions.ts";
 
@@ -30,14 +30,14 @@ test("a member restart closes its previous proposal session", () => {
   expect(() => sessions.admit(origin(1, 2))).toThrow("below its own floor");
 });
 
-test("with lost, duplicated and reordered copies, each proposal is admitted at most once, even after sessions are restored", () => {
+test("with lost, duplicated and reordered copies, each proposal is admitted at most once, even after sessions are restored", async () => {
   const copies = fc.array(
     fc.record({ sequence: fc.integer({ min: 1, max: 9 }), run: fc.integer({ min: 1, max: 2 }) }),
     {
       maxLength: 40,
     },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(copies, fc.nat(40), (sent, saveAt) => {
       let sessions = new ProposalSessions();
       const admitted = new Set<string>();

@@ -1,5 +1,5 @@
 import { describe, expect, spyOn, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteReader, ByteWriter } from "../bytes.ts";
 import { DiskError } from "./disk.ts";
 import { FaultyDisk } from "./faulty-disk.ts";
@@ -211,10 +211,10 @@ test("a frame with a flipped bit, a wrong checksum seed or a wrong sequence numb
   }
 });
 
-test("integers, bytes and strings round-trip", () => {
+test("integers, bytes and strings round-trip", async () => {
   const strings = fc.array(fc.nat(255)).map((codes) => String.fromCharCode(...codes));
   const integers = fc.oneof(fc.maxSafeNat(), fc.nat(300), fc.constant(Number.MAX_SAFE_INTEGER));
-  fc.assert(
+  await fc.assert(
     fc.property(integers, strings, fc.uint8Array(), (integer, string, bytes) => {
       const writer = new ByteWriter(1);
       writer.integer(integer);

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Message } from "#store/raft/index.ts";
 import { decodePeerMessage, encodePeerMessage } from "./peer-codec.ts";
 import type { PeerMessage } from "./peer-codec.ts";
@@ -83,8 +83,8 @@ const peerMessage: fc.Arbitrary<PeerMessage> = fc.oneof(
   }),
 );
 
-test("every peer message round-trips", () => {
-  fc.assert(
+test("every peer message round-trips", async () => {
+  await fc.assert(
     fc.property(peerMessage, (sent) => {
       expect(decodePeerMessage(encodePeerMessage(sent))).toEqual(sent);
     }),
@@ -92,8 +92,8 @@ test("every peer message round-trips", () => {
   );
 });
 
-test("a truncated message is rejected, and an unknown kind is ignored", () => {
-  fc.assert(
+test("a truncated message is rejected, and an unknown kind is ignored", async () => {
+  await fc.assert(
     fc.property(message, fc.nat({ max: 200 }), (of, cut) => {
       const bytes = encodePeerMessage({ type: "raft", message: of });
       fc.pre(cut > 0 && cut < bytes.length);

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createTestWorld, put, write } from "#test/conformance/storage/harness.ts";
@@ -23,9 +23,9 @@ async function open(directory: string, onFatal: (error: unknown) => void = () =>
 const number = fc.nat({ max: Number.MAX_SAFE_INTEGER });
 const data = fc.uint8Array({ minLength: 1, maxLength: 40 });
 
-test("proposals round-trip through encoding", () => {
+test("proposals round-trip through encoding", async () => {
   const proposed = fc.record({ proposal: fc.nat(), isBound: fc.boolean(), data });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(proposed), (proposals) => {
       const writer = new ByteWriter();
       for (const each of proposals) writeProposal(writer, each);
@@ -34,7 +34,7 @@ test("proposals round-trip through encoding", () => {
   );
 });
 
-test("committed entries round-trip, except for the data of the member's own proposals", () => {
+test("committed entries round-trip, except for the data of the member's own proposals", async () => {
   const origin = fc.record({ member: number, run: number, sequence: number, floor: number });
   const configuration = fc.record({ voters: fc.array(fc.array(fc.nat())), learners: fc.array(fc.nat()) });
   const entry: fc.Arbitrary<CommittedEntry> = fc.record({
@@ -45,7 +45,7 @@ test("committed entries round-trip, except for the data of the member's own prop
     origin: fc.option(origin, { nil: undefined }),
     configuration: fc.option(configuration, { nil: undefined }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(entry), (entries) => {
       const expected = entries.map((each) => (each.proposal === 0 ? each : { ...each, data: new Uint8Array(0) }));
       expect(decodeCommittedEntries(encodeCommittedEntries(entries))).toEqual(expected);

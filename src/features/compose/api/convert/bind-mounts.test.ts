@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describeRisk, volumeRisksOf } from "#features/releases/api/index.ts";
 import { composeAnnotations } from "../names.ts";
 import { loadProject, readVariables } from "../load/load-project.ts";
@@ -63,7 +63,7 @@ const after = ({ services, checkout }: ConvertedProject) => ({
 });
 const podOf = ({ services }: ConvertedProject, name = "web") => serviceTemplateOf(services.get(name)!.workload).spec!;
 
-test("the same commit gives the same objects for every caller", () => {
+test("the same commit gives the same objects for every caller", async () => {
   const callers = fc.record({
     directory: fc.constantFrom("/home/ada/shop", "/builds/7/x", "/srv/shop"),
     uid: fc.constantFrom(0, 1000),
@@ -85,7 +85,7 @@ test("the same commit gives the same objects for every caller", () => {
     "/mnt/media:/m",
   ]);
   const stored = { A: "1", B: "2" };
-  fc.assert(
+  await fc.assert(
     fc.property(mounts, callers, callers, fc.boolean(), fc.boolean(), (volumes, one, other, isOnNode, isAssigned) => {
       fc.pre(!volumes.includes("./data/x:/x:ro") || volumes.includes("./data:/d"));
       const node = isAssigned || (!isOnNode && volumes.includes("/mnt/media:/m")) ? "m1" : undefined;

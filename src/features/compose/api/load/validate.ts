@@ -21,7 +21,9 @@ const summaries: ReadonlySet<string> = new Set(
 
 export function validateComposeFile(value: JsonObject, notes: Diagnostics): void {
   // Copy the schema, because the validator mutates it.
-  validator ??= new Validator(JSON.parse(JSON.stringify(schema, withoutUniqueItems)) as Schema, "2020-12", false);
+  validator ??= new Validator(JSON.parse(JSON.stringify(schema, withoutUniqueItems)) as Schema, {
+    shortCircuit: false,
+  });
   const all = validator.validate(value).errors.filter((error) => !summaries.has(error.keyword) && !isBystander(error));
   for (const [location, errors] of Map.groupBy(all, ({ instanceLocation }) => instanceLocation)) {
     // If a value has the type of one of the schema's alternatives, the real error is reported deeper inside the value.

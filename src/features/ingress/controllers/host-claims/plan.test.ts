@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { formatTime } from "#api/index.ts";
 import { liveMeta } from "#test/support/live-objects.ts";
 import type { HostClaim } from "../../api/kinds/host-claim.ts";
@@ -32,7 +32,7 @@ test("a host is assigned to the namespace of its oldest object, if the namespace
   expect(claims[0]!.metadata.ownerReferences).toMatchObject([{ kind: "Namespace", name: "early" }]);
 });
 
-test("another namespace cannot take over a host in use, in any order of changes", () => {
+test("another namespace cannot take over a host in use, in any order of changes", async () => {
   const victim = use("shop.example.com", "shop", 5_000);
   const hosts = fc.constantFrom("shop.example.com", "*.example.com", "*.com", "*.shop.example.com", "");
   const rivals = fc.array(fc.tuple(hosts, fc.nat(9)).map(([host, second]) => use(host, "evil", second * 1_000)));
@@ -45,7 +45,7 @@ test("another namespace cannot take over a host in use, in any order of changes"
       claims = reconcile(claims, [...others, victim], (nowMs += passedMs));
     }
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test("a HostClaim outlives its Ingress for a day, while another namespace waits for the host", () => {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { evaluateSeccompFilter } from "#test/support/seccomp.ts";
 import { buildProfileFilter } from "./profile-filter.ts";
 import { type ProfileContext, parseSeccompProfile } from "./profile.ts";
@@ -57,7 +57,7 @@ describe("a seccomp profile", () => {
     expect(evaluateSeccompFilter(compile('{"defaultAction": "SCMP_ACT_LOG"}'), { number: clone3 })).toBe("log");
   });
 
-  test("compares all 64 bits of arguments", () => {
+  test("compares all 64 bits of arguments", async () => {
     const half = fc.constantFrom(0n, 1n, 2n, 0x7fffffffn, 0x80000000n, 0xffffffffn);
     const wide = fc.tuple(half, half).map(([high, low]) => (high << 32n) | low);
     const holds: Readonly<Record<string, (actual: bigint, value: bigint, valueTwo: bigint) => boolean>> = {
@@ -78,7 +78,7 @@ describe("a seccomp profile", () => {
         all ? EPERM : "allow",
       );
     });
-    fc.assert(property, { numRuns: 3000, seed: 1 });
+    await fc.assert(property, { numRuns: 3000, seed: 1 });
   });
 
   test("combines multiple conditions on one argument with OR", () => {
