@@ -164,6 +164,21 @@ const disks = (directories: object[], more: object = {}) => ({
   volumeSnapshotContents: [],
   ...more,
 });
+const conflict = disks(
+  ["pvc-0", "pvc-1"].map((name) => ({ kind: "localVolumes", name })),
+  {
+    persistentVolumes: [
+      withAnnotations({
+        "local.kubun.dev/active-move": "kubun.dev/conflict",
+        "local.kubun.dev/newer-directories": "n1/pvc-0",
+        "local.kubun.dev/history": JSON.stringify({
+          epochs: [],
+          former: { "n1/pvc-0": { cause: "found", dataTime: old } },
+        }),
+      }),
+    ],
+  },
+);
 const replicated = (status: object) => {
   const annotations = { ...localVolume.metadata.annotations, "local.kubun.dev/directory": "replicated.pvc-1" };
   const spec = { namespace: "shop", nodeName: "n1" };
@@ -432,21 +447,15 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   VolumeRewound: rewound("restore 2026-01-01T20:36:00Z"),
   VolumeFailedOver: rewound("failover 2026-01-01T20:36:00Z"),
   IdleVolumeFailedOver: rewound("idle-failover 2026-01-01T20:36:00Z"),
-  VolumeConflict: disks(
-    ["pvc-0", "pvc-1"].map((name) => ({ kind: "localVolumes", name })),
-    {
-      persistentVolumes: [
-        withAnnotations({
-          "local.kubun.dev/active-move": "kubun.dev/conflict",
-          "local.kubun.dev/newer-directories": "n1/pvc-0",
-          "local.kubun.dev/history": JSON.stringify({
-            epochs: [],
-            former: { "n1/pvc-0": { cause: "found", dataTime: old } },
-          }),
-        }),
-      ],
-    },
-  ),
+  VolumeConflict: conflict,
+  VolumeSwitchStalled: disks([{ kind: "localVolumes", name: "pvc-1" }], {
+    persistentVolumes: [
+      withAnnotations({
+        "local.kubun.dev/active-move": "kubun.dev/restore/",
+        "local.kubun.dev/history": JSON.stringify({ epochs: [old], former: {} }),
+      }),
+    ],
+  }),
   VolumeDamaged: disks([{ kind: "localVolumes", name: "pvc-1", damage: "rows" }], { persistentVolumes: [localVolume] }),
   VolumeDamagedWithCopy: disks(
     [{ kind: "localVolumes", name: "replicated.pvc-1", damage: "rows" }],
@@ -1218,4 +1227,15 @@ test("a namespace with too many problems or label comparisons is cut short, and 
       expect.arrayContaining(["PodCrashing shop", "CheckIncomplete preview"]),
     );
   }
+});
+
+test.each([
+  ["the node of its older files is down", { nodes: [node(condition("Ready", "Unknown"))] }],
+  [
+    "a restore waits for it",
+    { restores: [{ ...meta("r"), spec: { volumes: [{ volumeName: "pvc-1" }] }, status: { phase: "Restoring" } }] },
+  ],
+])("a volume's conflict is reported, and nothing else about its files, while %s", (_, more) => {
+  const codes = find({ ...conflict, ...more }).map(({ code }) => code);
+  expect(codes.filter((code) => code.startsWith("Volume"))).toEqual(["VolumeConflict"]);
 });

@@ -142,7 +142,7 @@ test("a rewind is recorded even if it is acknowledged before the next scan", asy
   await send("POST", claims, { metadata: { name: "pgdata" }, spec });
   for (const rewinds of [`${now()} failover 2026-01-01T20:36:00Z m2/pvc-1`, null])
     await send("PATCH", `${claims}/pgdata`, { metadata: { annotations: { "local.kubun.dev/rewinds": rewinds } } });
-  await shows("back to 2026-01-01T20:36:00Z. Later writes are only in m2/pvc-1");
+  await shows("back to 2026-01-01T20:36:00Z. Any later writes are only in m2/pvc-1");
 });
 
 test("the time without a leader is shown, even if the node has renewed its Lease since", async () => {

@@ -1,6 +1,6 @@
 /** A simulated cluster whose applications each count on one replicated volume, which starts on the same node. */
 import { switchVolumes } from "#api/client/index.ts";
-import { rewindsOf, volumeRecordOf } from "#api/index.ts";
+import { parseLocation, rewindsOf, volumeRecordOf } from "#api/index.ts";
 import { problemCatalog } from "#cmd/agent/problems.ts";
 import { simulationComposition } from "#cmd/library/composition.ts";
 import { readClusterState } from "#features/health/cli/cluster-state.ts";
@@ -157,6 +157,22 @@ export class ReplicatedCluster implements AsyncDisposable {
     const kept = { mayBeNewer: false, cause: "restore", dataTime: new Date(nowMs).toISOString() } as const;
     const change = { volume, from: volumeRecordOf(volume).current, to, nowMs, kept };
     await this.run(() => switchVolumes(this.cluster.client, { kind: "restore", name: "" }, [change], () => false));
+  }
+
+  /** Has the effect of a move, which simulated nodes cannot make, to the node that is neither primary nor standby. */
+  async moveElsewhere(claim: string): Promise<void> {
+    const { name } = this.cluster.nodes.findLast((each) => ![this.primary, this.standby].includes(each.name))!;
+    const volume = await this.volumeOf(claim);
+    const from = volumeRecordOf(volume).current;
+    const { directory } = parseLocation(from);
+    const path = this.kubelets.get(this.primary)!.localVolumes.pathOf("localVolumes", directory);
+    await this.disk(name).makeDirectory(path, 0o700);
+    for (const [each, text] of this.disk(this.primary).files)
+      if (each.startsWith(`${path}/`)) this.disk(name).put(each, text);
+    const change = { volume, from, to: `${name}/${directory}`, nowMs: this.cluster.clock.now().getTime() };
+    await this.run(() => switchVolumes(this.cluster.client, { kind: "move", name: "move" }, [change], () => false));
+    await this.until(() => this.app(claim).running?.nodeName === name);
+    await this.run(() => this.kubelets.get(this.primary)!.localVolumes.remove("localVolumes", directory));
   }
 
   /** Returns a function that puts the node's pool back as it is now. The node must be down then. */

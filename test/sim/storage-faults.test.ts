@@ -1,6 +1,7 @@
 /** Replicated volumes on nodes that respond, but whose disks are old, damaged, read-only or too full. */
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { volumeRecordOf } from "#api/index.ts";
+import { volumeReplications } from "#features/replication/api/index.ts";
 import { resources } from "#lab/library/index.ts";
 import { ReplicatedCluster } from "./replicated-cluster.ts";
 import { hugeContent } from "./replication-host.ts";
@@ -71,6 +72,34 @@ describe("a primary that has gone back in time", () => {
     await world.until(() => world.app("db").running);
     expect(count - world.app("db").count).toBeLessThanOrEqual(10);
     expect(world.app("db").running!.nodeName).toBe(standby);
+  });
+
+  test.each(["1m", "5m"] as const)(
+    "is found out if its volume has left while the standby was down for %s",
+    async (absence) => {
+      await using world = await ReplicatedCluster.start(["db"]);
+      const { cluster, primary, standby } = world;
+      await rewind(world);
+      cluster.node(standby).kill();
+      cluster.node(primary).start();
+      await cluster.clock.advance(absence);
+      await world.moveElsewhere("db");
+      await cluster.clock.advance("3m");
+      cluster.node(standby).start();
+      expect((await untilConflict(world)).former.map(({ location }) => location.split("/")[0])).toEqual([standby]);
+    },
+  );
+
+  test("is not suspected if a volume has left while its standby was down", async () => {
+    await using world = await ReplicatedCluster.start(["db"]);
+    const { cluster, standby } = world;
+    cluster.node(standby).kill();
+    await world.moveElsewhere("db");
+    await cluster.clock.advance("3m");
+    cluster.node(standby).start();
+    await cluster.clock.advance("5m");
+    expect(await codesOf(world)).toEqual([]);
+    expect((await world.run(() => cluster.client.list(volumeReplications, {}))).items).toHaveLength(1);
   });
 
   test("is not suspected after reboots, or when a replaced standby returns", async () => {
@@ -159,6 +188,27 @@ describe("a pool that cannot be written", () => {
     expect(world.app("db").starts).toHaveLength(1);
   });
 
+  test.each([
+    ["has passed", Infinity],
+    ["lasts", 200 * 2 ** 20],
+  ])("keeps its volumes from a standby that returns with an old copy, if the fault %s", async (_, roomBytes) => {
+    let transferMs = 100;
+    await using world = await ReplicatedCluster.start(["db"], { transferMs: () => transferMs });
+    const { cluster, primary, standby } = world;
+    for (const { name } of cluster.nodes.filter((each) => ![primary, standby].includes(each.name)))
+      await world.run(() => cluster.client.patch(resources.nodes, { name }, { spec: { unschedulable: true } }, merge));
+    world.disk(primary).pool.roomBytes = 200 * 2 ** 20;
+    await cluster.clock.advance("13s");
+    cluster.node(standby).kill();
+    await cluster.clock.advance("2s");
+    world.disk(primary).pool.roomBytes = roomBytes;
+    await cluster.clock.advance("10m");
+    transferMs = 180_000;
+    cluster.node(standby).start();
+    await cluster.clock.advance("4m");
+    expect(world.app("db").starts.filter(({ lost }) => lost > 0)).toEqual([]);
+  });
+
   test("is replaced as a standby within a minute, even if the volume is idle", async () => {
     await using world = await ReplicatedCluster.start(["db"]);
     const { client, clock } = world.cluster;
@@ -190,6 +240,16 @@ describe("one volume's trouble", () => {
     ]);
     await expectOnlyDbFailsOver(world);
     expect(await codesOf(world)).toContain("VolumeNodeLostWithStandby logs");
+  });
+
+  test("fails only that volume over, on request", async () => {
+    await using world = await ReplicatedCluster.start(["db", "logs"]);
+    const { client, clock } = world.cluster;
+    const spec = { promote: true, promoteVolumes: [(await world.volumeOf("db")).metadata.name] };
+    await world.run(() => client.patch(volumeReplications, { name: `default.${world.primary}` }, { spec }, merge));
+    await clock.advance("1m");
+    const nodes = Array.from(world.apps.values(), ({ running }) => running?.nodeName);
+    expect(nodes).toEqual([world.standby, world.primary]);
   });
 
   test("with a slow transfer is its own", async () => {

@@ -1,4 +1,4 @@
-/** Keeps a claim on its local PersistentVolume, because the claim is gone by the time that the volume is released. Pure. */
+/** Keeps a claim on its local or retained PersistentVolume, because the claim is gone by the time that the volume is released. Pure. */
 import * as v from "valibot";
 import { opaqueObject, tryDecodeJson } from "#lib/base/schema/index.ts";
 import type { Manifest } from "../meta/object.ts";
@@ -10,7 +10,7 @@ export interface SavedClaim {
   readonly namespaceUid?: string | undefined;
 }
 
-/** On a local PersistentVolume whose claim is going: a `SavedClaim` as JSON. */
+/** On a PersistentVolume whose claim is going: a `SavedClaim` as JSON. */
 export const savedClaimAnnotation = "local.kubun.dev/deleted-claim";
 
 /** A tenant chooses the size of a claim, and the copy no longer counts against its share of the store. */

@@ -1,9 +1,9 @@
 import {
   type FormerCopy,
   formatTime,
+  hasFilesOn,
   isLocalVolumeUsed,
   isNodeReady,
-  localDirectoryOf,
   localVolumeInventories,
   localVolumeNodeOf,
 } from "#api/index.ts";
@@ -34,8 +34,9 @@ export async function describeReplacedFiles(
 
 async function hasFiles(client: Client, volume: PersistentVolume): Promise<boolean> {
   const node = { name: localVolumeNodeOf(volume) };
-  if (node.name === "" || !isNodeReady(await undefinedIfNotFound(client.get(resourceReferences.nodes, node))))
-    return false;
-  const inventory = await undefinedIfNotFound(client.get(localVolumeInventories, node));
-  return inventory?.spec.directories.some(({ name }) => name === localDirectoryOf(volume)) ?? false;
+  if (node.name === "") return false;
+  const found = await undefinedIfNotFound(client.get(resourceReferences.nodes, node));
+  return (
+    isNodeReady(found) && hasFilesOn(volume, found, await undefinedIfNotFound(client.get(localVolumeInventories, node)))
+  );
 }

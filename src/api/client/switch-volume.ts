@@ -143,9 +143,10 @@ export async function reportRewinds(client: Client, volume: PersistentVolume): P
   const record = volumeRecordOf(volume);
   const rewinds = unreportedRewindsOf(record);
   const { namespace, name = "", uid } = volume.spec.claimRef ?? {};
+  // A deleted claim may be brought back.
+  if (rewinds.length === 0 || volume.status?.phase !== "Bound") return [];
   try {
-    const isNeeded = rewinds.length > 0 && volume.status?.phase === "Bound";
-    const claim = isNeeded ? await undefinedIfNotFound(client.get(claims, { namespace, name })) : undefined;
+    const claim = await undefinedIfNotFound(client.get(claims, { namespace, name }));
     if (claim !== undefined && claim.metadata.uid === (uid ?? claim.metadata.uid)) {
       const annotations = { [localVolumeAnnotations.rewinds]: rewindsAnnotationWith(claim, rewinds, record.current) };
       // Without a precondition, a tenant who keeps editing the claim cannot delay the report.

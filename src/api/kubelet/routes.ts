@@ -91,7 +91,11 @@ export const kubeletRoutes = {
       method: "DELETE",
       path: `/${kind}/:name`,
       access: "proxy",
-      input: v.object({ name: v.string(), ifNeverMounted: v.optional(v.literal("true")) }),
+      input: v.object({
+        name: v.string(),
+        ifNeverMounted: v.optional(v.literal("true")),
+        ifDeleted: v.optional(v.literal("true")),
+      }),
       output: completion,
       timeoutMs: 60 * 60_000,
     }),

@@ -1,3 +1,4 @@
+export * from "./files.ts";
 export { adoptForgottenCopies, isSuperseded } from "./lineage.ts";
 export * from "./record.ts";
 export * from "./rewinds.ts";

@@ -262,6 +262,9 @@ describe("the namespace controller", () => {
       .map(({ message }) => message);
 
   async function start(finalizers = ["kubernetes"]) {
+    // test/integration/undelete covers what is saved before the deletion.
+    const annotations = { "kubun.dev/deletion-retention": "off" };
+    await api.client.patch(namespaces, { name: "kube-system" }, { metadata: { annotations } }, { type: "merge" });
     await api.add(namespaces, { metadata: { name: namespace }, spec: { finalizers } });
     await api.add(secrets, { metadata: { namespace, name: "own" } });
     await api.add(secrets, { metadata: { name: "foreign" } });

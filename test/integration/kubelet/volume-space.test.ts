@@ -2,7 +2,7 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import { localVolumeDriver, localVolumeInventories, volumeNodeAffinityFor } from "#api/index.ts";
-import { DiskShortageError } from "#lib/base/index.ts";
+import { DiskShortageError, sleep } from "#lib/base/index.ts";
 import { localPathOf, siblingPath, type VolumeMetadata } from "#node/kubelet/storage/local-directories.ts";
 import type { LocalVolumes } from "#node/kubelet/storage/local-volumes.ts";
 import { nodeName, startKubelet } from "./harness.ts";
@@ -81,6 +81,11 @@ async function startNode() {
       await runPod(name);
       await t.untilPhase(name, "Running");
     },
+    delayMeasuring(name: string, ms: number): void {
+      const diskUsage = host.diskUsage.bind(host);
+      host.diskUsage = (path, options) =>
+        sleep(t.world.clock, path === pathOf(name) ? ms : 0).then(() => diskUsage(path, options));
+    },
     leave(name: string, mebibytes: number, label: VolumeMetadata): void {
       host.put(`${pathOf(name)}/rows`, "");
       host.put(siblingPath(pathOf(name), "label"), JSON.stringify({ claim: `other/${name}`, ...label }));
@@ -132,6 +137,41 @@ describe("a volume that is over its claim", () => {
     expect(await Promise.all(["idle", "slightly", "far"].map(t.isRunning))).toEqual([true, true, false]);
     await t.keepWriting("slightly", 0.25, 100);
     expect(await Promise.all(["idle", "slightly"].map(t.isRunning))).toEqual([true, false]);
+  });
+
+  test("is the one that is stopped, even if it takes long to measure", async () => {
+    await using t = await startNode();
+    for (const name of ["small", "logs"]) await t.deploy(name, "10Mi");
+    t.delayMeasuring("logs", 3_000);
+    await t.world.advance(10_000);
+    t.write("small", 15);
+    await t.keepWriting("logs", 1, 1000);
+    expect(await Promise.all(["small", "logs"].map(t.isRunning))).toEqual([true, false]);
+    expect(t.host.disk.roomBytes).toBeGreaterThan(0);
+  });
+
+  test("is stopped before deleted files go, even if it takes long to measure", async () => {
+    await using t = await startNode();
+    t.leave("gone", 500, deletedOn(28));
+    await t.deploy("logs", "10Mi");
+    t.delayMeasuring("logs", 60_000);
+    await t.world.advance(20_000);
+    t.write("logs", 490);
+    await t.world.advance(30_000);
+    expect(t.left("gone")).toEqual(["gone"]);
+    await t.untilPhase("logs", "Failed");
+  });
+
+  test("keeps running while something else takes the room, such as a backup's copy", async () => {
+    await using t = await startNode();
+    await t.deploy("db", "10Mi");
+    t.write("db", 400);
+    while (t.host.disk.roomBytes > 0) {
+      t.write("copy", 2);
+      t.write("db", 0.01);
+      await t.world.advance(10);
+    }
+    expect(await t.isRunning("db")).toBe(true);
   });
 
   test.each(["there is room", "its claim is larger"])("gets no writer, even after a restart, until %s", async (end) => {

@@ -1,11 +1,12 @@
 import { afterEach, expect, mock, setDefaultTimeout, spyOn, test } from "bun:test";
 import { resourceReferences as resources } from "#api/client/index.ts";
-import { deletedClaims, formatTime, isNodeReady, localDirectoryOf, volumeRecordOf } from "#api/index.ts";
+import { deletedClaims, formatTime, isNodeReady, localDirectoryOf, rewindsOf, volumeRecordOf } from "#api/index.ts";
 import { callKubelet, kubeletRoutes } from "#api/kubelet/index.ts";
 import { volumeReplications } from "#features/replication/api/index.ts";
 import { readVolumes } from "#features/volumes/cli/directories.ts";
 import { localVolumeProblems } from "#features/volumes/problems/index.ts";
 import { systemIoDefaults } from "#cli/system/process-io.ts";
+import { VolumeInventory } from "#node/kubelet/storage/inventory.ts";
 import { LocalVolumes } from "#node/kubelet/storage/local-volumes.ts";
 import { claimOf, type Site, startSite, statefulSet } from "./harness.ts";
 
@@ -120,6 +121,69 @@ test("a replicated claim comes back replicated", async () => {
   expect(await site.readClaim("db")).toBe("1,2,3");
   expect(volumeRecordOf((await site.volumes())[0]!).current).toBe(current);
   await site.until(isCopied);
+});
+
+test("a replicated claim that is deleted after its node was lost comes back from its standby", async () => {
+  await using site = await startSite({ workers: 2 });
+  await site.fill("shop", claimOf("db", "replicated"), "1,2,3");
+  await site.cluster.clock.advance("1m");
+  await site.must("delete pod db -n shop");
+  // Without a fence, nothing fails over.
+  const { nodeName } = (await site.client.list(volumeReplications, {})).items[0]!.spec;
+  await site.must(`label node ${nodeName} kubun.dev/keep-pods=true`);
+  await stopNode(site, nodeName);
+  await site.must(`delete node ${nodeName}`);
+  await site.must("delete pvc db -n shop");
+  await site.cluster.clock.advance("5m");
+
+  await site.must("undelete pvc db -n shop");
+  expect(await site.readClaim("db")).toBe("1,2,3");
+  const claim = () => site.client.get(resources.persistentVolumeClaims, { namespace: "shop", name: "db" });
+  await site.until(async () => rewindsOf(await claim()).length === 1);
+});
+
+test("the labels of a claim that was brought back still name the volume that a restored cluster knows", async () => {
+  await using site = await startSite();
+  await site.fill("shop", claimOf("db"), "1,2,3");
+  const [original] = await site.volumes();
+  await site.deleteClaim("db");
+  await site.must("undelete pvc db -n shop");
+  await setAside(site, "later");
+  await site.until(async () => (await site.directories()).length === 2);
+  await site.cluster.clock.advance("1m");
+  expect((await site.directories()).map(({ volumeUid }) => volumeUid)).toEqual(Array(2).fill(original!.metadata.uid));
+});
+
+test("files that were brought back do not expire, even if the store still has their mark", async () => {
+  await using site = await startSite();
+  await site.setRetention("2m");
+  await site.fill("shop", claimOf("db"), "1,2,3");
+  await site.deleteClaim("db");
+  await site.untilMarked();
+  spyOn(VolumeInventory.prototype, "publish").mockResolvedValue(undefined);
+  spyOn(VolumeInventory.prototype, "refresh").mockResolvedValue(undefined);
+  await mark(site, (await site.directories())[0]!.name, "");
+  await site.until(async () => (await site.records()).length === 0);
+  expect(site.hasOnDisk("1,2,3")).toBe(true);
+});
+
+test("a retained volume that is older than its namespace, and not local, comes back", async () => {
+  await using site = await startSite();
+  const {
+    accessModes,
+    resources: { requests: capacity },
+  } = claimOf("db").spec;
+  const spec = { accessModes, capacity, storageClassName: "", nfs: { server: "nas", path: "/db" } };
+  await site.until(() =>
+    site.cluster.apply({ apiVersion: "v1", kind: "PersistentVolume", metadata: { name: "nas" }, spec }),
+  );
+  await site.cluster.clock.advance("1m");
+  await site.addNamespace("later");
+  await site.until(() => site.cluster.apply(claimOf("db", ""), { namespace: "later" }));
+  await site.until(async () => (await site.volumes())[0]!.status?.phase === "Bound");
+  await site.must("delete pvc db -n later");
+  await site.must("undelete pvc db -n later");
+  expect((await site.volumes())[0]!.status?.phase).toBe("Bound");
 });
 
 test("a claim is deleted and brought back while its node is down", async () => {

@@ -39,6 +39,8 @@ export const localVolumeAnnotations = {
   newerFiles: "local.kubun.dev/newer-directories",
   /** On a PersistentVolume: the epochs of its `VolumeRecord`, and the details of the directories above, as JSON. */
   history: "local.kubun.dev/history",
+  /** On a PersistentVolume that `agent undelete` has created again: the UID in the labels of its directories. */
+  firstUid: "local.kubun.dev/first-uid",
   /** On a PersistentVolume that was restored from an earlier volume of its claim: `BACKUP-UID/VOLUME`. */
   restoredFrom: "local.kubun.dev/restored-from",
   /** On a replicated PersistentVolume: the node constraints of its last pods as JSON, which restrict its standby. */

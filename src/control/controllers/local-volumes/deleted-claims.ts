@@ -4,6 +4,7 @@ import {
   type DeletedClaim,
   deletedClaims,
   eraseFilesFinalizer,
+  erasureCauseOf,
   formatTime,
   isNodeReady,
   keyOf,
@@ -94,8 +95,10 @@ export const deletedClaimController = defineController({
       if (toErase.length < spec.directories.length) return narrow(record, toErase);
       const isDown = (location: string) => nodes.get(nodeNameIn(location)) !== undefined && !isReady(location);
       const { now = [], later = [] } = Object.groupBy(toErase, (each) => (isDown(each) ? "later" : "now"));
+      const isRequested = erasureCauseOf(record, world.clock.now()) === "requested";
+      const needsMark = (location: string) => !isRequested && (record.status?.marked?.includes(location) ?? false);
       try {
-        await writeAll(now, (location) => remove({ world, client }, location));
+        await writeAll(now, (location) => remove({ world, client }, location, needsMark(location)));
       } catch (error) {
         const status = { ...record.status, error: shortLine(errorMessage(error), 500) };
         if (record.status?.error === undefined) await writeStatus(client, deletedClaims, record, status);
@@ -181,7 +184,7 @@ export const deletedFilesController = defineController({
             directoriesIn(latest).get(location)?.deletedAt === deletedAt &&
             !belongsToVolume(location, view)
           )
-            await remove({ world, client }, location);
+            await remove({ world, client }, location, true);
         }
         const waits = unlisted.map(({ deletedAt }) => leftMsOf(deletedAt)).filter((ms) => ms > 0);
         return waits.length > 0 ? { requeueAfterMs: Math.min(...waits) } : undefined;
@@ -233,7 +236,8 @@ function setMark(caller: NodeCaller, location: string, deletedAt: string): Promi
   return callKubelet(caller, nodeName, kubeletRoutes.labelVolume, { name, deletedAt });
 }
 
-function remove(caller: NodeCaller, location: string): Promise<void> {
+/** With `ifDeleted`, the node checks the mark, because its inventory can be as old as a restored snapshot. */
+function remove(caller: NodeCaller, location: string, ifDeleted: boolean): Promise<void> {
   const [nodeName = "", directory = ""] = location.split("/");
-  return removeVolumeFromNode(caller, { nodeName, kind: "localVolumes", directory });
+  return removeVolumeFromNode(caller, { nodeName, kind: "localVolumes", directory }, { ifDeleted });
 }

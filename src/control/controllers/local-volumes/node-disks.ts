@@ -53,9 +53,14 @@ export async function copyVolumeOnNode(
   return callKubelet(caller, to.nodeName, kubeletRoutes.copyDirectory(to.kind), { name: to.directory, ...source });
 }
 
-export async function removeVolumeFromNode(caller: NodeCaller, { nodeName, kind, directory }: DiskLocation) {
+export async function removeVolumeFromNode(
+  caller: NodeCaller,
+  { nodeName, kind, directory }: DiskLocation,
+  { ifDeleted = false } = {},
+) {
   try {
-    await callKubelet(caller, nodeName, kubeletRoutes.removeDirectory(kind), { name: directory });
+    const request = { name: directory, ...(ifDeleted && { ifDeleted: "true" as const }) };
+    await callKubelet(caller, nodeName, kubeletRoutes.removeDirectory(kind), request);
   } catch (error) {
     // Retry if the node is unreachable, but give up if the Node was deleted. If a deleted node ever rejoins, it reports
     // the leftover directory as belonging to no known volume.

@@ -10,6 +10,11 @@ import {
   localVolumeInventories,
   retentionNamespace,
   volumeHolderOf,
+  hasFilesOn,
+  isBeingReclaimed,
+  isLocalVolumeUsed,
+  isReplicatedVolume,
+  parseTime,
   isLocalVolume,
   localVolumeNodeOf,
   localVolumeDriver,
@@ -113,6 +118,9 @@ export const localVolumeProvisioner = defineController({
   },
 });
 
+const failoverMsMax = 90_000;
+const failoverPollMs = 2_000;
+
 /** Populates new volumes from their data sources. Deletes a released volume, and hands its files to a DeletedClaim. */
 export const localVolumeController = defineController({
   name: "local-volume-controller",
@@ -124,6 +132,7 @@ export const localVolumeController = defineController({
   setUp({ client, informers, recorder, world }, volumes) {
     const inventories = informers.informer(localVolumeInventories);
     const namespaces = informers.informer(resourceReferences.namespaces);
+    const nodes = informers.informer(resourceReferences.nodes);
     volumes.addIndex(bySource, sourceVolumesOf);
     /**
      * Volumes whose directories may already be deleted. They must not be used as a source, because a missing directory
@@ -159,6 +168,15 @@ export const localVolumeController = defineController({
       else await removeVolumeFromNode({ world, client }, locationOfVolume(volume));
     }
 
+    /** Gives a replicated volume whose files are lost the time to fail over, because its standby's copy goes with it. */
+    function awaitsFailover(volume: PersistentVolume): boolean {
+      if (!isReplicatedVolume(volume) || !isLocalVolumeUsed(volume) || !isBeingReclaimed(volume)) return false;
+      const nodeName = localVolumeNodeOf(volume);
+      const isSettled = hasFilesOn(volume, nodes.get(nodeName), inventories.get(nodeName)) && !volumeHolderOf(volume);
+      const releasedForMs = world.clock.now() - (parseTime(volume.status?.lastPhaseTransitionTime) ?? 0);
+      return !isSettled && Math.abs(releasedForMs) < failoverMsMax;
+    }
+
     async function remove(volume: PersistentVolume, name: string): Promise<void> {
       const { deletionTimestamp, finalizers } = volume.metadata;
       if (volumes.byIndex(bySource, name).length > 0) return;
@@ -176,7 +194,12 @@ export const localVolumeController = defineController({
     }
 
     return {
-      watches: [watch(volumes, sourceVolumesOf), watch(inventories, () => []), watch(namespaces, () => [])],
+      watches: [
+        watch(volumes, sourceVolumesOf),
+        watch(inventories, () => []),
+        watch(namespaces, () => []),
+        watch(nodes, () => []),
+      ],
       memories: [{ forget: (name) => void removed.delete(name) }],
       async reconcile(volume, name) {
         if (!isLocalVolume(volume)) return undefined;
@@ -185,6 +208,7 @@ export const localVolumeController = defineController({
         // An incomplete copy is useless, so delete it regardless of the reclaim policy.
         const isToDelete = spec.persistentVolumeReclaimPolicy === "Delete" || source !== undefined;
         if (status?.phase === "Released" && isToDelete) {
+          if (awaitsFailover(volume)) return { requeueAfterMs: failoverPollMs };
           await remove(volume, name);
           return undefined;
         }

@@ -8,6 +8,7 @@ import {
   erasureCauseOf,
   formatTime,
   formerDirectoriesOf,
+  isBeingReclaimed,
   isLocalVolume,
   isLocalVolumeUsed,
   type LocalDirectory,
@@ -44,6 +45,7 @@ export function newDeletedClaim(released: ReleasedVolume): Draft<DeletedClaim> |
   const saved = savedClaimOf(volume, namespace);
   const hasFiles = isLocalVolumeUsed(volume) || reported.some(([location]) => location === directories[0]);
   if (directories.length === 1 && (!hasFiles || isEphemeral(saved))) return undefined;
+  annotations[localVolumeAnnotations.firstUid] ??= uid;
   if (hasFiles) annotations[localVolumeAnnotations.used] ??= formatTime(nowMs);
   return {
     metadata: { name: uid, finalizers: [eraseFilesFinalizer] },
@@ -72,8 +74,7 @@ const locationsOf = (volume: PersistentVolume): readonly string[] => [
 
 /** Returns the directories that must stay because of this volume, and its name, by which an import's old files refer to it. */
 export function keptBy(volume: PersistentVolume): readonly string[] {
-  const isGoing = volume.status?.phase === "Released" && volume.spec.persistentVolumeReclaimPolicy === "Delete";
-  return isLocalVolume(volume) && !isGoing ? [...locationsOf(volume), volume.metadata.name] : [];
+  return isLocalVolume(volume) && !isBeingReclaimed(volume) ? [...locationsOf(volume), volume.metadata.name] : [];
 }
 
 const indexedInventories = new WeakMap<LocalVolumeInventory, ReadonlyMap<string, LocalDirectory>>();

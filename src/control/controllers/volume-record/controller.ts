@@ -11,6 +11,7 @@ import {
   stopVolumePods,
 } from "#api/client/index.ts";
 import {
+  firstUidOf,
   isLocalVolume,
   isNodeReady,
   localVolumeInventories,
@@ -51,13 +52,14 @@ export const volumeRecordController = defineController({
   ],
   setUp({ client, informers, world }, volumes) {
     const inventories = informers.informer(localVolumeInventories);
-    volumes.addIndex(byUid, (volume) => (isLocalVolume(volume) ? [volume.metadata.uid] : []));
+    volumes.addIndex(byUid, (volume) => (isLocalVolume(volume) ? [firstUidOf(volume)] : []));
     inventories.addIndex(byVolume, ({ spec }) => [...new Set(spec.directories.flatMap(volumeKeysOf))]);
     /** When each restore's hold was first seen, by the volume's name. */
     const heldSince = new Map<string, { readonly epoch: number | undefined; readonly atMs: number }>();
 
     function directoriesOf(volume: PersistentVolume): readonly LocatedDirectory[] {
-      const { name, uid } = volume.metadata;
+      const { name } = volume.metadata;
+      const uid = firstUidOf(volume);
       const former = new Set(volumeRecordOf(volume).former.map(({ location }) => location));
       const holding = new Set([
         ...[name, uid].flatMap((key) => inventories.byIndex(byVolume, key)),
@@ -75,7 +77,7 @@ export const volumeRecordController = defineController({
     async function markSuperseded(volume: PersistentVolume): Promise<boolean> {
       const record = volumeRecordOf(volume);
       const label = {
-        volumeUid: volume.metadata.uid,
+        volumeUid: firstUidOf(volume),
         supersededAt: record.epochs.at(-1),
         supersededBy: record.current,
       };

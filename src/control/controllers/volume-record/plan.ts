@@ -1,6 +1,7 @@
 /** Decides what a volume's record and its directories' labels have to learn from each other. Pure. */
 import {
   adoptForgottenCopies,
+  firstUidOf,
   formerCopiesMax,
   keepCopy,
   type LocalDirectory,
@@ -17,14 +18,14 @@ export const volumeKeysOf = ({ volumeUid, setAsideFrom }: LocalDirectory): reado
 
 /** Returns the record with the copies that only the disks know of. */
 export function reviewedRecordOf(
-  { metadata }: PersistentVolume,
+  volume: PersistentVolume,
   record: VolumeRecord,
   directories: readonly LocatedDirectory[],
 ): VolumeRecord {
-  const own = directories.filter(({ volumeUid }) => volumeUid === metadata.uid);
+  const own = directories.filter(({ volumeUid }) => volumeUid === firstUidOf(volume));
   let next = adoptForgottenCopies(record, new Map(own.map((each) => [each.location, each])));
   // An import swaps directories on its node, and cannot write the record. Its label describes the files too, so it displaces no other copy.
-  for (const { location } of directories.filter(({ setAsideFrom }) => setAsideFrom === metadata.name)) {
+  for (const { location } of directories.filter(({ setAsideFrom }) => setAsideFrom === volume.metadata.name)) {
     if (next.former.filter(({ mayBeNewer }) => !mayBeNewer).length < formerCopiesMax)
       next = keepCopy(next, { location, mayBeNewer: false, cause: "import" });
   }
@@ -40,6 +41,6 @@ export function unmarkedCopiesOf(
   const used = new Set(former.flatMap(({ location, cause }) => (cause === "import" ? [] : location)));
   return directories
     .filter(({ location, supersededAt }) => epochs.length > 0 && used.has(location) && supersededAt === undefined)
-    .filter(({ volumeUid = volume.metadata.uid }) => volumeUid === volume.metadata.uid)
+    .filter(({ volumeUid = firstUidOf(volume) }) => volumeUid === firstUidOf(volume))
     .map(({ location }) => location);
 }

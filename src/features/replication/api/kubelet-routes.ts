@@ -53,6 +53,8 @@ const captureRequest = v.object({
   parents: v.array(v.object({ ...volumeSnapshotSchema.entries, isDamaged })),
   /** Directories that get no new snapshot, because they are still being sent or must not be. */
   skipped: v.optional(v.array(name)),
+  /** A set fails if a container still uses it. A pod that was deleted by force can outlast its object. */
+  isFinal: v.optional(v.boolean()),
 });
 export type CaptureRequest = Infer<typeof captureRequest>;
 
@@ -116,6 +118,8 @@ const syncRequest = v.object({
   ),
   /** Directories whose copies and transfers stay as they are. */
   skipped: v.optional(v.array(name)),
+  /** The primary's. The copy of a volume that has left is checked against it. */
+  lineage: v.optional(lineageSchema),
   copyTime: time,
   ageMs: count,
 });

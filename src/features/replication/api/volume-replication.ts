@@ -18,6 +18,8 @@ export interface VolumeReplication extends LiveObject {
     readonly nodeName: string;
     /** Requests a failover, however old the copy is. The controller resets it. */
     readonly promote?: boolean;
+    /** Limits that request to these PersistentVolumes, and those that share a pod with them. */
+    readonly promoteVolumes?: readonly string[];
   };
   readonly status?: VolumeReplicationStatus;
 }
@@ -27,7 +29,7 @@ export interface VolumeReplication extends LiveObject {
  * - `Current`: the copy is at most `maxLag` old.
  * - `Behind`: the copy is older, or its age is unknown.
  * - `Unprotected`: there is no standby, or it cannot get a copy.
- * - `Waiting`: the primary is lost, and no failover has begun.
+ * - `Waiting`: the primary is lost and no failover has begun, or only `absentStandbys` are left.
  */
 const phases = ["Seeding", "Current", "Behind", "Unprotected", "Waiting", "FailingOver"] as const;
 
@@ -56,6 +58,8 @@ export interface VolumeReplicationStatus extends ReplicationCondition {
   readonly checkedDirectories?: readonly string[] | undefined;
   /** The primary's, as of when the standby was chosen. A former standby checks its copy against it. */
   readonly lineage?: Lineage | undefined;
+  /** Former standbys that were down, and have yet to do that. */
+  readonly absentStandbys?: readonly string[] | undefined;
   readonly promotion?: Promotion | undefined;
   /** Why the last failover was refused or canceled. Unlike `message`, it remains when the cycles resume. */
   readonly promotionError?: string | undefined;
@@ -114,7 +118,7 @@ export function replicationNameOfVolume(volume: PersistentVolume): string | unde
 }
 
 /** Returns the nodes that hold a copy, or are getting one. */
-export const standbysOf = ({ status }: VolumeReplication): readonly string[] =>
+export const standbysOf = ({ status }: { readonly status?: VolumeReplicationStatus | undefined }): readonly string[] =>
   [...new Set([status?.standby, status?.formerStandby, ...(status?.uncheckedStandbys ?? [])])].filter(
     (each) => each !== undefined,
   );
@@ -147,6 +151,10 @@ export const { reference: volumeReplications, definition: volumeReplicationDefin
         namespace: describedStringProperty("The namespace of the volumes' claims."),
         nodeName: describedStringProperty("The node on which pods use the volumes."),
         promote: { type: "boolean", description: "Fail over to the standby now, however old its copy is." },
+        promoteVolumes: {
+          ...arrayProperty(stringProperty),
+          description: "The PersistentVolumes to fail over. Defaults to all.",
+        },
       },
       ["namespace", "nodeName"],
     ),
@@ -159,6 +167,7 @@ export const { reference: volumeReplications, definition: volumeReplicationDefin
       uncheckedStandbys: arrayProperty(stringProperty),
       checkedDirectories: arrayProperty(stringProperty),
       lineage: arrayProperty(objectProperty({ run: stringProperty, last: countProperty })),
+      absentStandbys: arrayProperty(stringProperty),
       promotion: objectProperty({
         volumes: arrayProperty(
           objectProperty({

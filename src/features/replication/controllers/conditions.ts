@@ -1,7 +1,7 @@
 /** Derives a VolumeReplication's status from the state of each set of volumes. Pure. */
 import { equalJson } from "#lib/base/index.ts";
 import type { ReplicationCondition, VolumeCopy, VolumeReplicationStatus } from "../api/index.ts";
-import type { ReplicationGroup } from "./group.ts";
+import type { ReplicationGroup } from "../api/group.ts";
 
 /** The standby's copy of a set. It is as old as its oldest volume, and `ageMs` is undefined if that is unknown. */
 export type SetCopy = Pick<VolumeCopy, "copyTime" | "ageMs" | "isDamaged">;

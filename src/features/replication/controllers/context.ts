@@ -5,7 +5,7 @@ import type { Node } from "#api/types/core.v1.ts";
 import type { ControllerContext, HeartbeatTracker } from "#control/controllers/public.ts";
 import { errorMessage, shortLine } from "#lib/base/index.ts";
 import type { VolumeReplication, VolumeReplicationStatus } from "../api/index.ts";
-import type { ReplicationGroup } from "./group.ts";
+import type { ReplicationGroup } from "../api/group.ts";
 import type { ReplicationPolicy } from "./plan.ts";
 
 export interface NodeContext extends Pick<ControllerContext, "world" | "client"> {

@@ -2,11 +2,12 @@
  * Runs the cycles of one VolumeReplication: ask the standby what it has, take snapshots on the primary, and have the
  * standby fetch them. The leader thereby knows the age of each copy from its own clock, without a write to the store.
  */
-import { formatTime, kubeletEndpointOf, kubeletPortDefault } from "#api/index.ts";
+import { firstUidOf, formatTime, kubeletEndpointOf, kubeletPortDefault } from "#api/index.ts";
 import { callKubelet } from "#api/kubelet/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import {
   type Captured,
+  type Lineage,
   primaryRoutes,
   standbyRoutes,
   type StandbyState,
@@ -16,7 +17,7 @@ import {
 } from "../api/index.ts";
 import { type SetCopy, setCopyOf } from "./conditions.ts";
 import { describeFailure, type NodeContext } from "./context.ts";
-import { directoriesOf, type ReplicationGroup, unionOf } from "./group.ts";
+import { directoriesOf, type ReplicationGroup, unionOf } from "../api/group.ts";
 import { isCopySetAside, keepRewoundCopy } from "./newer-copies.ts";
 
 export interface CyclePlan {
@@ -24,6 +25,8 @@ export interface CyclePlan {
   readonly sets: readonly ReplicationGroup[];
   /** The sets that get no new copy. They keep the one that they have. */
   readonly skipped: readonly ReplicationGroup[];
+  /** Fails the volumes that a container may still write to. */
+  readonly isFinal?: boolean;
 }
 
 /** Pods on a primary that has just started wait for a cycle. */
@@ -137,6 +140,14 @@ export class Cycles {
     return state;
   }
 
+  /** Returns the primary's lineage, unless its pool has a fault. */
+  async probePrimary({ metadata }: Node, signal?: AbortSignal): Promise<Lineage | undefined> {
+    const caller = { ...this.#context, ...(signal && { signal }) };
+    const { lineage, poolFault } = await callKubelet(caller, metadata.name, primaryRoutes.state, { name: this.#name });
+    this.poolFault = poolFault;
+    return poolFault === undefined ? lineage : undefined;
+  }
+
   cancel(): void {
     this.#running?.abort();
   }
@@ -152,12 +163,18 @@ export class Cycles {
     if (poolFault !== undefined) throw new Error(poolFault);
     // Any other failed transfer may be the primary's fault, and another standby would fare no better.
     step.isOfStandby = hasPoolFailed;
-    if (!isPerSet && (isReceiving || plan.skipped.length > 0)) return;
+    if (!isPerSet && plan.skipped.length > 0) {
+      const claim = plan.skipped[0]!.members[0]!.volume.spec.claimRef!.name;
+      throw new Error(
+        `${claim} cannot be copied, which stops the others until this node and ${primaryName} are upgraded`,
+      );
+    }
+    if (!isPerSet && isReceiving) return;
 
     step.nodeName = primaryName;
     const endpoint = kubeletEndpointOf(plan.primary, { defaultPort: kubeletPortDefault });
     if (endpoint === undefined) throw new Error("the node has no address");
-    if (isPerSet) this.poolFault = (await callKubelet(caller, primaryName, primaryRoutes.state, { name })).poolFault;
+    const lineage = isPerSet ? await this.probePrimary(plan.primary, signal) : undefined;
     const isBusy = (set: ReplicationGroup) => directoriesOf(set).some((each) => receiving.includes(each));
     const due = plan.sets.filter((set) => !plan.skipped.includes(set) && !isBusy(set));
     const directoriesExcept = (sets: readonly ReplicationGroup[]) =>
@@ -170,7 +187,8 @@ export class Cycles {
     });
     const capturedMs = this.#nowMs();
     const copyTime = formatTime(world.clock.now());
-    const capture = { name, standby, sets: due.map(directoriesOf), parents, skipped: directoriesExcept(due) };
+    const { isFinal } = plan;
+    const capture = { name, standby, sets: due.map(directoriesOf), parents, skipped: directoriesExcept(due), isFinal };
     const results = new Map<string, Captured>(
       (await callKubelet(caller, primaryName, primaryRoutes.capture, capture)).map((each) => [each.directory, each]),
     );
@@ -188,17 +206,22 @@ export class Cycles {
     const captured = due.filter((set) => !directoriesOf(set).some((each) => failed.includes(each)));
     if (isPerSet || failed.length === 0) {
       const volumes = captured.flatMap((set, index) =>
-        set.members.map(({ volume: { metadata, spec }, directory, capacityBytes }) => ({
+        set.members.map(({ volume, directory, capacityBytes }) => ({
           directory,
           generation: results.get(directory)!.generation!,
-          claim: `${spec.claimRef!.namespace}/${spec.claimRef!.name}`,
-          volumeUid: metadata.uid,
+          claim: `${volume.spec.claimRef!.namespace}/${volume.spec.claimRef!.name}`,
+          volumeUid: firstUidOf(volume),
           capacityBytes,
           ...(isPerSet && { set: index }),
         })),
       );
       const sync = { name, id: world.random.uuid(), primary: endpoint, volumes, skipped: directoriesExcept(captured) };
-      await callKubelet(caller, standby, standbyRoutes.sync, { ...sync, copyTime, ageMs: this.#nowMs() - capturedMs });
+      await callKubelet(caller, standby, standbyRoutes.sync, {
+        ...sync,
+        lineage: lineage && [...lineage],
+        copyTime,
+        ageMs: this.#nowMs() - capturedMs,
+      });
       await this.probe({ signal });
     }
     this.failure = undefined;

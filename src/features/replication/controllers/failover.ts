@@ -1,5 +1,12 @@
 /** Decides whether volumes leave their primary, and records that in the status. `promotion.ts` carries it out. */
-import { formatTime, isConditionTrue, isNodeReady, newVolumeDirectoryName } from "#api/index.ts";
+import {
+  formatTime,
+  hasFilesOn,
+  isBeingReclaimed,
+  isConditionTrue,
+  isNodeReady,
+  newVolumeDirectoryName,
+} from "#api/index.ts";
 import { hasKeepPodsLabel } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { Promotion } from "../api/index.ts";
@@ -13,7 +20,7 @@ import {
 } from "./context.ts";
 import type { Cycles } from "./cycles.ts";
 import { isFenced } from "./fence.ts";
-import { otherHolderOf, type ReplicationGroup, unionOf } from "./group.ts";
+import { type Member, otherHolderOf, type ReplicationGroup, unionOf } from "../api/group.ts";
 import { decideFailover, shouldHandOver } from "./plan.ts";
 import type { StandbyChooser } from "./standby-chooser.ts";
 
@@ -58,8 +65,10 @@ export class FailoverStarter {
     const { poolFault } = cycles.state!;
     if (poolFault !== undefined) return waiting(() => `${cycles.standby}: ${describeFailure(poolFault)}`);
     if (spec.promote) {
-      return copied.length > 0
-        ? this.#begin(view, cycles, copied, { manual: true })
+      const isNamed = ({ volume }: Member) => spec.promoteVolumes?.includes(volume.metadata.name) ?? true;
+      const wanted = copied.filter(({ members }) => members.some(isNamed));
+      return wanted.length > 0
+        ? this.#begin(view, cycles, wanted, { manual: true })
         : waiting(() => "the standby has no copy of the volumes");
     }
 
@@ -91,6 +100,24 @@ export class FailoverStarter {
   }
 
   /**
+   * Only a volume's own files are kept when it is deleted. So a deleted claim's volume whose files are lost first gets
+   * its copy, which needs no fence, because no pod can use it. Returns undefined unless that begins.
+   */
+  async considerRescue(view: ReplicationView, cycles: Cycles): Promise<ReplicationStep | undefined> {
+    const { nodes, inventories } = this.#context;
+    const { nodeName } = view.replication.spec;
+    const isLost = ({ volume }: Member) =>
+      isBeingReclaimed(volume) && !hasFilesOn(volume, nodes.get(nodeName), inventories.get(nodeName));
+    const lost = view.sets.filter((set) => set.members.every(isLost) && !otherHolderOf(set));
+    if (lost.length === 0 || this.#nowMs() - this.#begunMs < retryMs) return undefined;
+    if ((await probeStandby(this.#context, cycles)) !== undefined) return undefined;
+    const copied = lost.filter((set) => cycles.copyOf(set));
+    if (copied.length === 0) return undefined;
+    cycles.cancel();
+    return this.#begin(view, cycles, copied, { manual: true });
+  }
+
+  /**
    * For a primary that responds. Returns undefined unless a handover begins.
    *
    * @param sets those that the standby could take
@@ -100,6 +127,8 @@ export class FailoverStarter {
     cycles: Cycles,
     { primary, sets }: { readonly primary: Node; readonly sets: readonly ReplicationGroup[] },
   ): Promise<ReplicationStep | undefined> {
+    // No cycle runs while the standby is down, and the fault may have passed since the last one.
+    if (cycles.poolFault !== undefined) await Promise.allSettled([cycles.probePrimary(primary)]);
     const nowMs = this.#nowMs();
     const hasPoolFault = cycles.poolFault !== undefined;
     const hasFault = hasPoolFault || isConditionTrue(primary.status?.conditions, "DiskPressure");

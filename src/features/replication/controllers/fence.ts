@@ -2,7 +2,7 @@
 import { callKubelet } from "#api/kubelet/index.ts";
 import { primaryRoutes } from "../api/index.ts";
 import { describeFailure, type ReplicationView, type ReplicatorContext } from "./context.ts";
-import { directoriesOf, fencedDirectoriesOf, type ReplicationGroup } from "./group.ts";
+import { directoriesOf, fencedDirectoriesOf, type ReplicationGroup } from "../api/group.ts";
 
 export const isFenced = ({ inventories }: ReplicatorContext, { replication }: ReplicationView, set: ReplicationGroup) =>
   new Set(directoriesOf(set)).isSubsetOf(fencedDirectoriesOf(inventories.get(replication.spec.nodeName)));

@@ -4,7 +4,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import type { Promotion, VolumeReplication } from "../api/index.ts";
 import type { NodeContext } from "./context.ts";
 import { Cycles } from "./cycles.ts";
-import type { ReplicationGroup } from "./group.ts";
+import type { ReplicationGroup } from "../api/group.ts";
 import { isResponding } from "./plan.ts";
 
 /** A pool that has turned read-only is mounted again once its pods have stopped, and can then take snapshots. */
@@ -39,7 +39,7 @@ export async function runFinalCycle(
   const skipped = [setOf(false)].filter(({ members }) => members.length > 0);
   const sets = [setOf(true), ...skipped];
   const cycles = new Cycles(context, metadata.name, status!.standby!);
-  if (canRun) await cycles.run({ primary, sets, skipped });
+  if (canRun) await cycles.run({ primary, sets, skipped, isFinal: true });
   const isComplete = volumes.every(({ sourceDirectory }) => cycles.hasLatest(sourceDirectory));
   if (!isComplete && !isOver && (elapsedMs < retryMsMax || cycles.state?.receiving?.some(isMoving))) return undefined;
 

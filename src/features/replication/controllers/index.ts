@@ -29,8 +29,9 @@ import {
   volumeReplications,
   type VolumeReplicationStatus,
 } from "../api/index.ts";
+import { absentStandbysOf, awaitAbsentStandbys } from "./absent-standbys.ts";
 import { withOldMessages } from "./conditions.ts";
-import { type ReplicationGroup, replicationGroupOf, setsOf, sourceOf } from "./group.ts";
+import { type ReplicationGroup, replicationGroupOf, setsOf, sourceOf } from "../api/group.ts";
 import { lostDirectoriesOf } from "../api/lost-files.ts";
 import { keepNewerCopies } from "./newer-copies.ts";
 import { constraintsAnnotationOf } from "./placement.ts";
@@ -141,8 +142,8 @@ const volumeReplicationController: ControllerDescriptor = {
       const promotionError = isRefused ? next.message : status?.promotionError;
       await writeStatus(client, volumeReplications, replication, { ...written, lastTransitionTime, promotionError });
       // A request that cannot be carried out now must not take effect later.
-      if (isRefused)
-        await client.patch(volumeReplications, { name: metadata.name }, { spec: { promote: null } }, { type: "merge" });
+      const reset = { spec: { promote: null, promoteVolumes: null } };
+      if (isRefused) await client.patch(volumeReplications, { name: metadata.name }, reset, { type: "merge" });
     }
 
     function forget(name: string): void {
@@ -207,6 +208,8 @@ const volumeReplicationController: ControllerDescriptor = {
         const isDeleted = replication?.metadata.deletionTimestamp !== undefined;
         if (replication === undefined || isEmpty || (isDeleted && isResponding(primary) && unchecked.size === 0)) {
           forget(name);
+          const waiting = replication && !isDeleted && (await awaitAbsentStandbys(context, replication));
+          if (waiting) return record(replication, waiting).then(() => ({ requeueAfterMs: keepRetryMs }));
           if (isDeleted) await removeFinalizer(client, volumeReplications, replication, finalizer);
           else if (replication) await deleteObject(client, volumeReplications, replication);
           else if (!isEmpty)
@@ -220,7 +223,8 @@ const volumeReplicationController: ControllerDescriptor = {
         const policy = replicationPolicyOf(group.members.flatMap(({ volume }) => classesOf(volume)));
         const view = { replication, group, sets: setsOf(group), policy, unchecked };
         const { status, requeueAfterMs } = await replicator.step(view);
-        if (status) await record(replication, { ...status, ...progress });
+        const next = status && { ...status, ...progress };
+        if (next) await record(replication, { ...next, absentStandbys: absentStandbysOf(context, replication, next) });
         return { requeueAfterMs };
       },
     };

@@ -12,7 +12,7 @@ import {
 } from "#api/index.ts";
 import type { Node, PersistentVolume, Pod, PodSpec } from "#api/types/core.v1.ts";
 import { opaqueObject, tryDecodeJson } from "#lib/base/schema/index.ts";
-import type { ReplicationGroup } from "./group.ts";
+import type { ReplicationGroup } from "../api/group.ts";
 
 type Constraints = Pick<PodSpec, "nodeSelector" | "affinity" | "tolerations">;
 

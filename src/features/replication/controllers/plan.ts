@@ -124,5 +124,6 @@ export function shouldHandOver({ faultForMs, hasPoolFault, holder, pods, copy, m
   // Disk pressure does no harm until it keeps a pod from running.
   const isDown = hasPoolFault || (pods.length > 0 && pods.every(({ spec }) => !spec.nodeName));
   if (!isDown || faultForMs < handoverAfterMs || holder || copy?.ageMs === undefined || copy.isDamaged) return false;
-  return copy.ageMs - faultForMs <= maxLagMs;
+  // Pods can write to a pool that counts as full, so only the wait for the handover excuses an old copy.
+  return copy.ageMs - Math.min(faultForMs, 2 * handoverAfterMs) <= maxLagMs;
 }

@@ -39,7 +39,7 @@ import {
   type VolumeReplicationStatus,
 } from "../api/index.ts";
 import { describeFailure, type NodeContext } from "./context.ts";
-import { fencedDirectoriesOf, type ReplicationGroup } from "./group.ts";
+import { fencedDirectoriesOf, type ReplicationGroup } from "../api/group.ts";
 import { runFinalCycle } from "./handover.ts";
 import { fenceExpiryOf } from "./plan.ts";
 
@@ -98,7 +98,10 @@ export class Promoter {
     const { client } = this.#context;
     const { metadata, spec } = this.#replication;
     if (spec.promote) {
-      const patch = { metadata: { resourceVersion: metadata.resourceVersion }, spec: { promote: null } };
+      const patch = {
+        metadata: { resourceVersion: metadata.resourceVersion },
+        spec: { promote: null, promoteVolumes: null },
+      };
       this.#replication = await client.patch(volumeReplications, { name: metadata.name }, patch, { type: "merge" });
     }
     const refusal = this.#promotion.committed ? undefined : await this.#prepare(group);

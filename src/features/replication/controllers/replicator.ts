@@ -1,14 +1,14 @@
 /** The leader's state for one VolumeReplication. Each step runs its cycles, sets its fence, and returns its status. */
 import { isNodeReady } from "#api/index.ts";
-import { callKubelet } from "#api/kubelet/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { generationOf, type Lineage, primaryRoutes, type ReplicationCondition } from "../api/index.ts";
+import { generationOf, type ReplicationCondition } from "../api/index.ts";
+import { readLineage } from "./absent-standbys.ts";
 import { isCurrent, laggingConditionOf, statusOf } from "./conditions.ts";
 import { pollMs, type ReplicationStep, type ReplicationView, type ReplicatorContext } from "./context.ts";
 import { copiesSetsSeparately, Cycles } from "./cycles.ts";
 import { FailoverStarter, probeStandby } from "./failover.ts";
 import { Fence, isFenced } from "./fence.ts";
-import { directoriesOf, otherHolderOf, type ReplicationGroup, unionOf } from "./group.ts";
+import { directoriesOf, otherHolderOf, type ReplicationGroup, unionOf } from "../api/group.ts";
 import { isResponding, topologyBlockerOf } from "./plan.ts";
 import { type Refusals, refusalsOf, StandbyChooser } from "./standby-chooser.ts";
 
@@ -36,24 +36,20 @@ export class Replicator {
       this.#cycles = old?.standby === undefined ? undefined : new Cycles(this.#context, this.#name, old.standby);
     }
     const primary = this.#context.nodes.get(spec.nodeName);
-    const { status, requeueAfterMs } = await (isResponding(primary) && !spec.promote
-      ? this.#replicate(view, primary)
-      : this.#failover.consider(view, this.#cycles));
-    const lineage = status && (status.standby === old?.standby ? old?.lineage : await this.#endLineage(primary));
+    const rescue = this.#cycles && (await this.#failover.considerRescue(view, this.#cycles));
+    const { status, requeueAfterMs } =
+      rescue ??
+      (await (isResponding(primary) && !spec.promote
+        ? this.#replicate(view, primary)
+        : this.#failover.consider(view, this.#cycles)));
+    const isReplaced = status !== undefined && old?.standby !== undefined && status.standby !== old.standby;
+    if (isReplaced) this.stop();
+    const lineage = isReplaced ? await readLineage(this.#context, view.replication) : old?.lineage;
     return { status: status && { ...status, lineage }, requeueAfterMs };
   }
 
   stop(): void {
     this.#cycles?.cancel();
-  }
-
-  /** Returns a lineage that has every snapshot of the standby that is being replaced, if the primary knows them all. */
-  async #endLineage(primary: Node | undefined): Promise<Lineage | undefined> {
-    this.stop();
-    if (!this.#cycles || !isResponding(primary) || !copiesSetsSeparately(primary)) return undefined;
-    const call = callKubelet(this.#context, primary.metadata.name, primaryRoutes.state, { name: this.#name });
-    const state = await call.catch(() => undefined);
-    return state?.poolFault === undefined ? state?.lineage : undefined;
   }
 
   async #replicate(view: ReplicationView, primary: Node): Promise<ReplicationStep> {
@@ -111,7 +107,7 @@ export class Replicator {
     const keepsFormer = current.length < sets.length && formerStandby !== standby;
     return {
       status: { ...statusOf(sets, conditionOf), standby, formerStandby: keepsFormer ? formerStandby : undefined },
-      requeueAfterMs: fenceError ? Math.min(requeueAfterMs, pollMs) : requeueAfterMs,
+      requeueAfterMs: (fenceError ?? cycles.poolFault) ? Math.min(requeueAfterMs, pollMs) : requeueAfterMs,
     };
   }
 

@@ -4,7 +4,7 @@ import { callKubelet } from "#api/kubelet/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { standbyRoutes, type StandbyState, type VolumeReplicationStatus } from "../api/index.ts";
 import type { ReplicationView, ReplicatorContext } from "./context.ts";
-import { directoriesOf, podsToPlace, type ReplicationGroup, unionOf } from "./group.ts";
+import { directoriesOf, podsToPlace, type ReplicationGroup, unionOf } from "../api/group.ts";
 import { standbyRestrictionsOf } from "./placement.ts";
 
 /** A standby is replaced once it has been unusable for this long. A reboot is shorter, and saves a full transfer. */

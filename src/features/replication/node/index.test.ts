@@ -59,7 +59,7 @@ test("an unused copy that cannot be deleted is a problem until a retry succeeds"
     host,
     client,
     nodeName: "m2",
-    pool: { paths: { root: "/pool" } },
+    pool: { paths: { root: "/pool" }, findDamaged: async () => [] },
     localVolumes: { mounts: {} },
   };
   const extension = replicationExtension({ destroy } as unknown as ReplicationHost);

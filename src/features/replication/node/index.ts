@@ -56,10 +56,11 @@ export function replicationExtension(host: ReplicationHost): KubeletExtension {
     }
     await removeFrom(primary, (of) => of?.status?.standby === undefined);
     // A replaced standby keeps its copy until the new standby has one.
-    await removeFrom(
-      standby!,
-      (of) => of === undefined || (of.status?.phase === "Current" && !standbysOf(of).includes(nodeName)),
-    );
+    await removeFrom(standby!, (of) => {
+      const { phase, standby: current, absentStandbys } = of?.status ?? {};
+      const hasEnded = current === undefined && absentStandbys !== undefined;
+      return of === undefined || ((phase === "Current" || hasEnded) && !standbysOf(of).includes(nodeName));
+    });
     active.clear();
     problems = failures.slice(0, 1).map((detail) => ({ code: "VolumeCopyNotDeleted", detail }));
   }

@@ -97,6 +97,8 @@ export class Primary {
         if (directories.some((each) => rewound.includes(each))) return failed("the standby's copy is newer");
         const latest = parents.filter(({ directory, isDamaged }) => directories.includes(directory) && !isDamaged);
         try {
+          for (const directory of request.isFinal ? directories : [])
+            if (await this.#kubelet.localVolumes.isInUse(directory)) return failed("a container still uses the volume");
           const isIdle = latest.length === directories.length && !(await this.#hasChanged(name, latest));
           return isIdle ? latest : await this.#snapshot(name, directories, next.generation, signal);
         } catch (error) {

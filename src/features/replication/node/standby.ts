@@ -114,7 +114,7 @@ export class Standby {
       const wanted = [...skipped, ...volumes.map(({ directory }) => directory)];
       const listed = await replica.snapshots();
       const dropped = listed.filter(({ directory }) => !wanted.includes(directory));
-      await this.#keepForgotten(name, dropped, cycle.clusterId);
+      await this.#keepForgotten(name, dropped, cycle.clusterId, request.lineage);
       await replica.keepOnly(wanted);
       const sets = [...Map.groupBy(volumes, ({ set }) => set).values()];
       return { results: Promise.allSettled(sets.map((set) => replica.update(cycle, set, listed))) };

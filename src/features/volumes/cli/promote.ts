@@ -11,6 +11,7 @@ import {
   openSession,
 } from "#cli/connection/index.ts";
 import { type Io, type Plan, UsageError } from "#cli/index.ts";
+import { directoriesOf, otherHolderOf, replicationGroupOf, setsOf, unionOf } from "#features/replication/api/group.ts";
 import { primaryRoutes, standbyRoutes, volumeCopyOf, volumeReplications } from "#features/replication/api/index.ts";
 import { readVolumeOverview } from "./directories.ts";
 
@@ -45,8 +46,18 @@ export async function planPromotion(io: Io, argument: string, options: Promotion
   const { copyTime } = volumeCopyOf(copy, directory) ?? {};
   if (copyTime === undefined)
     throw new UsageError(`${standby} has no copy of ${claimName} yet; omit --standby to restore a backup`);
-  const copies = volumes.flatMap(({ volume, ...each }) => {
-    const own = each.replication?.metadata.name === name ? volumeCopyOf(copy, each.directory) : undefined;
+  const { items: users } = await client.list(pods, { namespace });
+  const group = replicationGroupOf(nodeName, { volumes: volumes.map(({ volume }) => volume), pods: users, moves: [] });
+  // The other volumes of a lost node are of no use either.
+  const wanted = setsOf(group).filter(
+    (set) =>
+      directoriesOf(set).includes(directory) ||
+      (found.state === "NodeLost" &&
+        !otherHolderOf(set) &&
+        directoriesOf(set).every((each) => volumeCopyOf(copy, each))),
+  );
+  const copies = unionOf(wanted).members.flatMap(({ volume, ...each }) => {
+    const own = volumeCopyOf(copy, each.directory);
     return own ? { ...own, volume, claim: volume.spec.claimRef!.name! } : [];
   });
   const members = copies.map(({ volume }) => volume);
@@ -73,7 +84,8 @@ export async function planPromotion(io: Io, argument: string, options: Promotion
     interaction: "confirm",
     describe: () => ({ text, data }),
     async apply(print) {
-      const patch = { metadata: { uid: replication.metadata.uid }, spec: { promote: true } };
+      const promoteVolumes = members.map(({ metadata }) => metadata.name);
+      const patch = { metadata: { uid: replication.metadata.uid }, spec: { promote: true, promoteVolumes } };
       await client.patch(volumeReplications, { name }, patch, { type: "merge" });
       const outcome = await awaitResult(io, {
         activity: `failing over to ${standby}`,

@@ -53,6 +53,12 @@ export const volumeProblemDefinitions = {
     remedy:
       'Use the newer files: "agent volume restore {claim} --directory {directory}". Or go on with the older ones: "agent volume restore {claim} --directory {current}". The other directory is kept.',
   },
+  VolumeSwitchStalled: {
+    severity: "critical",
+    what: "A move or restore has held the volume for more than ten minutes, so no pod can start on it.",
+    remedy:
+      'It waits for the pods that use the claim to go. Remove the finalizer or policy that keeps them. To cancel a move, run "agent delete volumemove NAME".',
+  },
   VolumeDamagedWithCopy: {
     severity: "critical",
     what: "Files of the volume on node {node} are damaged, and cannot be read.",

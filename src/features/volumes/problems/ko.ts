@@ -41,6 +41,11 @@ export const volumeProblemsKorean: Readonly<Record<keyof typeof volumeProblemDef
     remedy:
       '새 파일을 쓰려면 "agent volume restore {claim} --directory {directory}" 명령을, 이전 파일로 계속하려면 "agent volume restore {claim} --directory {current}" 명령을 실행하세요. 다른 디렉터리는 보관됩니다.',
   },
+  VolumeSwitchStalled: {
+    what: "이동이나 복원이 10분 넘게 볼륨을 잡고 있어, 이 볼륨을 쓰는 파드를 시작할 수 없습니다.",
+    remedy:
+      '클레임을 쓰는 파드가 사라지기를 기다리고 있습니다. 파드를 붙잡고 있는 파이널라이저나 정책을 제거하세요. 이동을 취소하려면 "agent delete volumemove NAME" 명령을 실행하세요.',
+  },
   VolumeDamagedWithCopy: {
     what: "{node} 노드에 있는 볼륨의 파일이 손상되어 읽을 수 없습니다.",
     remedy:

@@ -99,7 +99,7 @@ export function volumeOverviewOf(state: VolumeState): VolumeOverview {
     const listed = present.get(directoryIdOf({ nodeName, name: directory }));
     const found = stateOf(volume, nodesByName.get(nodeName), listed !== undefined);
     const replication = replications.get(replicationNameOfVolume(volume));
-    const isRestoring = found.state !== "Present" && restoring.has(volume.metadata.name);
+    const isRestoring = !["Present", "Conflict"].includes(found.state) && restoring.has(volume.metadata.name);
     const copy = latestCopyOf(volume, copies);
     return {
       volume,
@@ -275,12 +275,13 @@ function stateOf(
   node: Node | undefined,
   isPresent: boolean,
 ): Pick<InspectedVolume, "state" | "nodeLostAt"> {
+  const holder = volumeHolderOf(volume);
+  if (holder?.kind === "conflict") return { state: "Conflict" };
   const ready = findCondition(node?.status?.conditions, "Ready");
   if (ready?.status !== "True") {
     return { state: "NodeLost", nodeLostAt: ready?.lastTransitionTime ?? node?.metadata.creationTimestamp };
   }
-  const holder = volumeHolderOf(volume);
-  if (holder) return { state: holder.kind === "conflict" ? "Conflict" : "Moving" };
+  if (holder) return { state: "Moving" };
   if (isPresent) return { state: "Present" };
   return { state: isLocalVolumeUsed(volume) ? "Missing" : "New" };
 }

@@ -33,6 +33,8 @@ import {
   type VolumeState,
 } from "./overview.ts";
 
+const switchMsMax = 10 * 60_000;
+
 const rewindCodes = {
   failover: "VolumeFailedOver",
   "idle-failover": "IdleVolumeFailedOver",
@@ -79,6 +81,7 @@ export function* localVolumeProblems(state: VolumeState, context: RuleContext): 
     }
   }
   yield* damagedVolumes(volumes, unknown);
+  yield* stalledSwitches(volumes, state, context);
   const downNodes = new Set(state.nodes?.filter((node) => !isNodeReady(node)).map(({ metadata }) => metadata.name));
   for (const directory of unknown.filter(({ isSetAside, isDeleted }) => !isSetAside && !isDeleted)) {
     // A node that is down has only its old inventory, and the rewind already says where the files are.
@@ -116,6 +119,23 @@ export function* localVolumeProblems(state: VolumeState, context: RuleContext): 
       parameters: { volume: spec.volumeName, node: spec.sourceNodeName },
       detail: status.message,
     };
+  }
+}
+
+/** A failover has its own problem. */
+function* stalledSwitches(
+  volumes: readonly InspectedVolume[],
+  { volumeMoves = [] }: VolumeState,
+  { nowMs }: RuleContext,
+): Iterable<VolumeFinding> {
+  for (const each of volumes.filter(({ volume, state }) => volume.status?.phase === "Bound" && state === "Moving")) {
+    const { holder, epochs } = volumeRecordOf(each.volume);
+    const since = epochs.at(-1);
+    if (holder?.kind === "failover" || since === undefined || nowMs - Date.parse(since) < switchMsMax) continue;
+    const move = volumeMoves.find(({ metadata }) => holder?.kind === "move" && metadata.name === holder.name);
+    const object = claimOf(each);
+    const command = agentCommandFor(object, `describe pvc ${object.name}`);
+    yield { code: "VolumeSwitchStalled", object, since, detail: move?.status?.message, command };
   }
 }
 

@@ -15,8 +15,8 @@ export function serveLocalVolumes(router: KubeletRouter, volumes: LocalVolumes):
       const mayBeMissing = from.kind === "localVolumes" && used !== "true";
       return volumes.copy(kind, name, { from, sizeBytes, mayBeMissing });
     });
-    router.serve(kubeletRoutes.removeDirectory(kind), async ({ name, ifNeverMounted }) => {
-      await volumes.remove(kind, name, { ifNeverMounted: ifNeverMounted !== undefined });
+    router.serve(kubeletRoutes.removeDirectory(kind), async ({ name, ifNeverMounted, ifDeleted }) => {
+      await volumes.remove(kind, name, { ifNeverMounted: ifNeverMounted === "true", ifDeleted: ifDeleted === "true" });
       return true;
     });
   }

@@ -5,6 +5,7 @@ import {
   isLocalVolumeUsed,
   isMountOnlyPod,
   isReplicatedDirectory,
+  firstUidOf,
   isSuperseded,
   localDirectoryOf,
   localVolumeNodeOf,
@@ -70,7 +71,7 @@ export class LocalVolumeMounts implements VolumePlugin {
       await pool.open();
       await this.admitReplicated?.(pod, volume, signal);
     }
-    if (isSuperseded(record, volume.metadata.uid, await labels.read(path)))
+    if (isSuperseded(record, firstUidOf(volume), await labels.read(path)))
       throw new Error(`volume ${name} ${describeHolder({ kind: "conflict" })}`);
     if (!isMountOnlyPod(pod)) users.throwIfLocked(path);
     await paths.admit(pod, path);
@@ -111,7 +112,7 @@ export class LocalVolumeMounts implements VolumePlugin {
   /** Ignores errors, such as a full disk, because the pod can start without the label, unless that says to delete its files. */
   async #label(path: string, { metadata }: Pod, volume: PersistentVolume, capacityBytes: number): Promise<void> {
     const { labels, world } = this.#options;
-    const { uid: volumeUid } = volume.metadata;
+    const volumeUid = firstUidOf(volume);
     try {
       await labels.change(path, (old) => ({
         claim: `${metadata.namespace}/${volume.spec.claimRef!.name}`,

@@ -249,9 +249,16 @@ export class LocalVolumes implements VolumePlugin {
    * directory.
    *
    * @param ifNeverMounted for an operation that is undone; a restored cluster does not know that it once succeeded
+   * @param ifDeleted for files that expire; a restored cluster does not know that they were brought back
    */
-  async remove(kind: LocalStorageKind, name: string, { ifNeverMounted = false } = {}): Promise<void> {
-    await this.#remove(kind, name, ({ epoch }) => !ifNeverMounted || epoch === undefined);
+  async remove(
+    kind: LocalStorageKind,
+    name: string,
+    { ifNeverMounted = false, ifDeleted = false } = {},
+  ): Promise<void> {
+    const isWanted = ({ epoch, deletedAt }: VolumeMetadata): boolean =>
+      (!ifNeverMounted || epoch === undefined) && (!ifDeleted || deletedAt !== undefined);
+    await this.#remove(kind, name, isWanted);
     await this.#options.inventory.publish();
   }
 
@@ -267,6 +274,11 @@ export class LocalVolumes implements VolumePlugin {
       if (isWanted(label)) await this.#options.host.storage.removeLocal(path);
       return isWanted(label);
     });
+  }
+
+  /** Reports whether a container or a transfer has the volume. Rejects if that is not known. */
+  isInUse(name: string): Promise<boolean> {
+    return this.#users.isInUse(this.pathOf("localVolumes", name));
   }
 
   /** Call this before deleting or replacing a volume's files, because `usersOf` is incomplete after a restart. */

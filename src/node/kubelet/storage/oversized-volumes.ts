@@ -11,6 +11,16 @@ export interface MeasuredVolume {
   readonly usedBytes: number;
 }
 
+export type Space = "disk" | "pool";
+
+export interface Measurement extends Pick<MeasuredVolume, "usedBytes"> {
+  readonly atMs: number;
+  readonly roomBytes: Readonly<Record<Space, number>>;
+}
+
+/** Volumes that have taken less of the lost room are not the cause, as when a backup makes a copy. */
+const culpritShareMin = 0.1;
+
 /** Writers are stopped before kubun's own copies fail, and before deleted files are freed. */
 const floor = { bytesMax: 32 * 2 ** 20, share: 0.02 };
 /** A fast writer is stopped earlier, by what it writes in `ms`. One large `fallocate` looks infinitely fast. */
@@ -52,13 +62,32 @@ export const checkDelayMsOf = (room: DiskRoom, bytesPerMs: number): number =>
 export const isOverClaim = ({ usedBytes, capacityBytes }: MeasuredVolume): boolean =>
   capacityBytes > 0 && usedBytes > capacityBytes + toleratedBytes;
 
-/** Stopping a volume that has not grown since `earlierBytes` would gain nothing. */
-export const findFurthestOverClaim = <T extends MeasuredVolume & { readonly earlierBytes: number }>(
+/**
+ * Returns which part of the room that was lost most recently has gone into the volume.
+ *
+ * @param of `resizedAtMs` is when the pool last took a gigabyte at once, which hides what the writers took
+ */
+export function shareOfLoss(
+  history: readonly Measurement[],
+  of: { readonly space: Space; readonly stepBytes: number; readonly resizedAtMs: number },
+): number {
+  const latest = history.at(-1)!;
+  const lostSince = ({ roomBytes }: Measurement): number => roomBytes[of.space] - latest.roomBytes[of.space];
+  const base = history.findLast((each) => lostSince(each) >= of.stepBytes) ?? history[0]!;
+  if (base === latest || latest.usedBytes === Infinity) return 1;
+  const grownBytes = latest.usedBytes - base.usedBytes;
+  if (grownBytes <= 0) return 0;
+  return lostSince(base) < of.stepBytes || base.atMs <= of.resizedAtMs ? 1 : grownBytes / lostSince(base);
+}
+
+/** Returns undefined unless stopping the volumes that are over their claims would make a difference. */
+export function findFurthestOverClaim<T extends MeasuredVolume & { readonly share: number }>(
   volumes: readonly T[],
-): T | undefined =>
-  volumes
-    .filter((each) => isOverClaim(each) && (each.usedBytes > each.earlierBytes || each.usedBytes === Infinity))
-    .toSorted((a, b) => b.usedBytes - b.capacityBytes - (a.usedBytes - a.capacityBytes))[0];
+): T | undefined {
+  const growing = volumes.filter((each) => isOverClaim(each) && each.share > 0);
+  if (growing.reduce((sum, { share }) => sum + share, 0) < culpritShareMin) return undefined;
+  return growing.toSorted((a, b) => b.usedBytes - b.capacityBytes - (a.usedBytes - a.capacityBytes))[0];
+}
 
 /** For the pod's Events and status, which its tenant reads. */
 export const explainStop = (volume: MeasuredVolume): string =>

@@ -20,9 +20,12 @@ import {
   overClaimProblemOf,
   roomFloorOf,
   roomLimitOf,
+  shareOfLoss,
+  type Space,
 } from "./oversized-volumes.ts";
 import type { LocalVolumeWriter } from "./pod-storage.ts";
 import type { DiskRoom } from "./storage-host.ts";
+import { VolumeMeter } from "./volume-meter.ts";
 import type { VolumeRequest } from "./volume-plugin.ts";
 import type { VolumePool } from "./volume-pool.ts";
 
@@ -41,8 +44,6 @@ export interface SpaceRelief {
   readonly removeUnusedImages: () => Promise<void>;
 }
 
-type Space = "disk" | "pool";
-
 interface Reading extends DiskRoom {
   readonly atMs: number;
   readonly bytesPerMs: number;
@@ -50,24 +51,28 @@ interface Reading extends DiskRoom {
 
 const spaces: readonly Space[] = ["disk", "pool"];
 const upkeepMs = 5_000;
-/** A volume counts as a writer if it has grown in about this time. */
+/** How often a volume is measured while there is room. */
 const sampleMs = 5 * 60_000;
 /** How long a decision waits for volumes with many files, depending on how fast the space fills. */
 const measureMs = { fast: 50, slow: 2_000 };
+/** Measuring starts this long before a space would be full, so that volumes with many files are known by then. */
+const approachMs = 30_000;
 const killMsMax = 5_000;
 
 export class VolumeSpace {
   readonly #options: VolumeSpaceOptions;
   readonly #deleted: DeletedFiles;
+  readonly #meter: VolumeMeter;
   readonly #stopping = new Semaphore(1);
   readonly #freeing = new Semaphore(1);
   readonly #readings = new Map<Space, Reading>();
   /** The room that the last relief has left. Nothing more is done until the shortage gets worse. */
   readonly #relievedAt = new Map<Space, number>();
-  /** This map and the next two are keyed by the volume's path. */
+  /** Since when a decision has waited for a volume that takes long to measure. */
+  readonly #undecidedSinceMs = new Map<Space, number>();
+  /** This map and the next are keyed by the volume's path. */
   readonly #stopped = new Map<string, MeasuredVolume & { readonly space: Space }>();
-  readonly #samples = new Map<string, { readonly bytes: number; readonly atMs: number }>();
-  readonly #walks = new Map<string, Promise<number>>();
+  readonly #sampledAtMs = new Map<string, number>();
   #relief: SpaceRelief | undefined;
   #hasDeletedFiles = false;
   #isFreeing = false;
@@ -78,6 +83,8 @@ export class VolumeSpace {
   constructor(options: VolumeSpaceOptions) {
     this.#options = options;
     this.#deleted = new DeletedFiles(options);
+    const readRoom = () => ({ disk: this.#roomOf("disk").roomBytes, pool: this.#roomOf("pool").roomBytes });
+    this.#meter = new VolumeMeter({ ...options, readRoom });
   }
 
   get problems(): readonly ComponentProblem[] {
@@ -109,7 +116,7 @@ export class VolumeSpace {
       const volume = {
         claim,
         capacityBytes: storageBytes(persistent!.spec.capacity),
-        usedBytes: await this.#walk(path),
+        usedBytes: await this.#meter.measure(path),
       };
       if (isOverClaim(volume)) {
         this.#stopped.set(path, { ...volume, space });
@@ -167,71 +174,74 @@ export class VolumeSpace {
     const reading = this.#read(space);
     const limitBytes = roomLimitOf(reading, reading.bytesPerMs);
     if (hasAmpleRoom(reading)) this.#relievedAt.delete(space);
-    if (reading.roomBytes >= limitBytes || !this.#isWorse(space, reading)) return;
-    if ((await this.#stopWriter(space)) || !this.#hasDeletedFiles) return;
-    this.#freeInBackground(space, limitBytes);
+    if (reading.roomBytes >= limitBytes) {
+      this.#undecidedSinceMs.delete(space);
+      return this.#measureAhead(space, reading);
+    }
+    if (!this.#isWorse(space, reading)) return;
+    if ((await this.#stopWriter(space)) === "none" && this.#hasDeletedFiles) this.#freeInBackground(space, limitBytes);
+  }
+
+  /** Measures a volume again whenever a quarter of the room has gone. */
+  #measureAhead(space: Space, reading: Reading): void {
+    const { roomBytes, bytesPerMs } = reading;
+    if (hasAmpleRoom(reading) && roomBytes > bytesPerMs * approachMs) return;
+    for (const { path } of this.#writersIn(space)) {
+      const earlierBytes = this.#meter.historyOf(path).at(-1)?.roomBytes[space] ?? Infinity;
+      if (Math.abs(earlierBytes - roomBytes) > roomBytes / 3) void this.#logFailure(this.#meter.measure(path));
+    }
+  }
+
+  /** The pool grows at the cost of its disk, and a full disk keeps it from growing. */
+  #writersIn(space: Space): readonly LocalVolumeWriter[] {
+    const { writers, directory } = this.#options;
+    const sharesDisk = this.#isOnDisk(directory);
+    return writers().filter(({ path }) => (sharesDisk || this.#spaceOf(path) === space) && !this.#stopped.has(path));
   }
 
   #isWorse(space: Space, room: DiskRoom): boolean {
     return room.roomBytes < (this.#relievedAt.get(space) ?? Infinity) - roomFloorOf(room) / 4;
   }
 
-  /** Returns whether it has stopped one. */
-  #stopWriter(space: Space): Promise<boolean> {
-    const { world, writers, directory } = this.#options;
+  #stopWriter(space: Space): Promise<"stopped" | "none" | "undecided"> {
+    const { world, pool } = this.#options;
     return this.#stopping.run(async () => {
       const reading = this.#readings.get(space) ?? this.#read(space);
-      if (!this.#isWorse(space, this.#roomOf(space))) return false;
-      // The pool grows at the cost of its disk, and a full disk keeps it from growing.
-      const sharesDisk = this.#isOnDisk(directory);
-      const inSpace = writers().filter(
-        ({ path }) => (sharesDisk || this.#spaceOf(path) === space) && !this.#stopped.has(path),
-      );
+      if (!this.#isWorse(space, this.#roomOf(space))) return "none";
+      const writers = this.#writersIn(space);
+      const volumes = [...new Map(writers.map((each) => [each.path, each])).values()];
+      const sinceMs = this.#undecidedSinceMs.getOrInsert(space, world.clock.monotonicMs());
+      const isMeasured = (path: string) => (this.#meter.historyOf(path).at(-1)?.atMs ?? -Infinity) >= sinceMs;
       const isFast = reading.bytesPerMs * measureMs.slow > roomFloorOf(reading);
-      const { measured, isComplete } = await this.#measure(inSpace, isFast ? measureMs.fast : measureMs.slow);
-      const furthest = findFurthestOverClaim(measured);
-      // A volume that takes longer to measure may be the cause, so the next check looks again.
-      if (furthest === undefined && !isComplete) return true;
+      const walks = Promise.all(volumes.map(({ path }) => this.#meter.measure(path)));
+      await raceTimeout(world.clock, isFast ? measureMs.fast : measureMs.slow, { result: walks, late: [] });
+
+      const resizedAtMs = space === "disk" ? pool.resizedAtMs : -Infinity;
+      const loss = { space, stepBytes: roomFloorOf(reading) / 4, resizedAtMs };
+      const furthest = findFurthestOverClaim(
+        volumes.flatMap(({ path, claim, capacityBytes }) => {
+          const history = this.#meter.historyOf(path);
+          const usedBytes = history.at(-1)?.usedBytes;
+          return usedBytes ? { path, claim, capacityBytes, usedBytes, share: shareOfLoss(history, loss) } : [];
+        }),
+      );
+      // A volume that is still being measured may be the cause.
+      if (furthest === undefined && !volumes.every(({ path }) => isMeasured(path))) return "undecided";
 
       if (furthest) {
         const message = explainStop(furthest);
         this.#stopped.set(furthest.path, { ...furthest, space });
         world.log.warn("stopping the pods of a volume that is over its claim", { claim: furthest.claim });
-        const pods = inSpace.filter(({ path }) => path === furthest.path).map(({ pod }) => pod);
+        const pods = writers.filter(({ path }) => path === furthest.path).map(({ pod }) => pod);
         const result = Promise.all(pods.map(async (pod) => this.#relief?.killPod(pod, message)));
         this.#options.events.node("Warning", "VolumeOverClaim", message);
         await raceTimeout(world.clock, killMsMax, { result, late: [] });
       }
-      // The next writer is stopped only if it goes on writing.
-      const atMs = world.clock.monotonicMs();
-      for (const { path, usedBytes } of measured) this.#samples.set(path, { bytes: usedBytes, atMs });
+      this.#undecidedSinceMs.delete(space);
       this.#readings.delete(space);
       this.#relievedAt.set(space, this.#read(space).roomBytes);
-      return furthest !== undefined;
+      return furthest ? "stopped" : "none";
     });
-  }
-
-  /** A walk that takes longer than `waitMs` goes on, and a later call gets its result. */
-  async #measure(writers: readonly LocalVolumeWriter[], waitMs: number) {
-    const volumes = [...new Map(writers.map((each) => [each.path, each])).values()];
-    const results = await Promise.all(
-      volumes.map(async ({ path, claim, capacityBytes }) => {
-        const result = this.#walks.getOrInsertComputed(path, () => this.#walk(path));
-        const usedBytes = await raceTimeout(this.#options.world.clock, waitMs, { result, late: undefined });
-        if (usedBytes === undefined) return [];
-        this.#walks.delete(path);
-        return [{ path, claim, capacityBytes, usedBytes, earlierBytes: this.#samples.get(path)?.bytes ?? 0 }];
-      }),
-    );
-    return { measured: results.flat(), isComplete: results.every(({ length }) => length > 0) };
-  }
-
-  /** Only a tree that is too deep is its owner's doing. */
-  #walk(path: string): Promise<number> {
-    return this.#options.host.diskUsage(path, { pauseMs: 0 }).then(
-      ({ bytes }) => bytes,
-      (error: unknown) => (error instanceof RangeError ? Infinity : 0),
-    );
   }
 
   /** Deleting takes long, and another writer may have to be stopped meanwhile. */
@@ -256,8 +266,8 @@ export class VolumeSpace {
       return need.isMet(freed);
     };
     return this.#freeing.run(async () => {
-      const room = this.#roomOf(space);
-      if (room.roomBytes < roomFloorOf(room)) await this.#stopWriter(space);
+      for (let room = this.#roomOf(space); room.roomBytes < roomFloorOf(room); room = this.#roomOf(space))
+        if ((await this.#stopWriter(space)) !== "undecided") break;
       return this.#deleted.free({ ...need, helps, isMet });
     });
   }
@@ -266,7 +276,9 @@ export class VolumeSpace {
     const { world, writers, pool } = this.#options;
     this.#hasDeletedFiles = (await this.#deleted.list()).length > 0;
     const current = new Map(writers().map((each) => [each.path, each]));
-    if (current.size === 0 && !this.#hasDeletedFiles && this.#stopped.size === 0) return this.#samples.clear();
+    this.#meter.keepOnly(new Set(current.keys()));
+    for (const path of this.#sampledAtMs.keys()) if (!current.has(path)) this.#sampledAtMs.delete(path);
+    if (current.size === 0 && !this.#hasDeletedFiles && this.#stopped.size === 0) return;
     if (this.#cancelCheck === undefined) this.#checkIn(0);
 
     for (const space of spaces) {
@@ -275,20 +287,17 @@ export class VolumeSpace {
       if (!hasAmpleRoom(room) && space === "disk") void pool.shrinkNow();
       if (room.roomBytes < roomLimitOf(room, Infinity)) continue;
       for (const { path, usage } of current.values().filter((each) => this.#spaceOf(each.path) === space)) {
-        this.#walks.delete(path);
         const atMs = world.clock.monotonicMs();
-        if (atMs - (this.#samples.get(path)?.atMs ?? -Infinity) < sampleMs) continue;
-        this.#samples.set(path, { bytes: this.#samples.get(path)?.bytes ?? 0, atMs });
+        if (atMs - (this.#sampledAtMs.get(path) ?? -Infinity) < sampleMs) continue;
+        this.#sampledAtMs.set(path, atMs);
         void this.#logFailure(this.#sample(path, usage));
       }
     }
-    for (const path of this.#samples.keys()) if (!current.has(path)) this.#samples.delete(path);
     await this.#release();
   }
 
   async #sample(path: string, usage: LocalVolumeWriter["usage"]): Promise<void> {
-    const bytes = (await usage())?.usedBytes ?? 0;
-    this.#samples.set(path, { bytes, atMs: this.#options.world.clock.monotonicMs() });
+    this.#meter.record(path, (await usage())?.usedBytes ?? 0);
   }
 
   /** A pod without a controller is not replaced, so no admission would notice that its claim has changed. */

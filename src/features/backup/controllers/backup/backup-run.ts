@@ -17,6 +17,7 @@ import {
   isReplicatedVolume,
   storageBytes,
   withoutTaggedDigests,
+  serverLabel,
 } from "#api/index.ts";
 import { errorMessage, fairOrder, fairShare, raceTimeout, repeat, Semaphore } from "#lib/base/index.ts";
 import { type BackupSource, claimOfVolume } from "../../api/backup-sources.ts";
@@ -308,9 +309,16 @@ export class BackupRun {
       if (status.phase !== "Completed") tags.push(incompleteStateTag);
       return repository.saveDirectory(staged.path, { ...options, tags });
     });
-    if (copies.length > 0 && this.#backup.spec.target.location !== peerNodesBackupTarget)
-      await staged.recordKeysCopied?.();
+    if (copies.length > 0 && !(await this.#isTargetOnServers())) await staged.recordKeysCopied?.();
     return copies;
+  }
+
+  async #isTargetOnServers(): Promise<boolean> {
+    const { location } = this.#backup.spec.target;
+    const host = repositoryHostOf(location)?.nodeName;
+    if (host === undefined) return location === peerNodesBackupTarget;
+    const { items } = await this.#context.client.list(resourceReferences.nodes, { labelSelector: serverLabel });
+    return items.some(({ metadata }) => metadata.name === host);
   }
 
   /** Returns the passwords of all nodes that have a repository in this location, by node name. */

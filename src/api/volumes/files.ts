@@ -1,0 +1,22 @@
+/** Relates a local volume to the directories on the nodes. Pure. */
+import type { LocalVolumeInventory } from "../bundled/local-volume-inventory.ts";
+import { isNodeReady } from "../kinds/core/v1/node-status.ts";
+import { localDirectoryOf, localVolumeAnnotations } from "../kinds/storage/local-volumes.ts";
+import type { Manifest } from "../meta/object.ts";
+import type { Node, PersistentVolume } from "../types/core.v1.ts";
+
+/** Returns what the labels of the volume's directories have as `volumeUid`. An undelete does not change it. */
+export const firstUidOf = ({ metadata }: PersistentVolume): string =>
+  metadata.annotations?.[localVolumeAnnotations.firstUid] ?? metadata.uid;
+
+/** Reports whether the volume's node is ready, and lists its directory. */
+export const hasFilesOn = (
+  volume: Manifest<PersistentVolume>,
+  node: Node | undefined,
+  inventory: LocalVolumeInventory | undefined,
+): boolean =>
+  isNodeReady(node) && (inventory?.spec.directories.some(({ name }) => name === localDirectoryOf(volume)) ?? false);
+
+/** Reports whether the volume's claim is gone, and the volume is about to follow. */
+export const isBeingReclaimed = ({ spec, status }: PersistentVolume): boolean =>
+  status?.phase === "Released" && spec.persistentVolumeReclaimPolicy === "Delete";
