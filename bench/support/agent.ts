@@ -5,10 +5,10 @@ import { type Client, createClientFromKubeconfig } from "#api/client/index.ts";
 import type { Cluster } from "#test/support/cluster.ts";
 import { isJsonOutput } from "./flags.ts";
 
-/** Re-executes this script in a new network namespace, where all ports are free. Returns only in the child. */
+/** Re-executes this script in new network and mount namespaces, where all ports are free. Returns only in the child. */
 export async function reexecInNetworkNamespace(): Promise<void> {
   if (process.env.KUBUN_BENCH_NETNS === "1") return bringLoopbackUp();
-  const child = Bun.spawn(["unshare", "--net", "--", process.execPath, ...process.argv.slice(1)], {
+  const child = Bun.spawn(["unshare", "--net", "--mount", "--", process.execPath, ...process.argv.slice(1)], {
     stdio: ["inherit", "inherit", "inherit"],
     env: { ...process.env, KUBUN_BENCH_NETNS: "1" },
   });

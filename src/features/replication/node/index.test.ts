@@ -4,6 +4,8 @@ import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createInMemoryKubeletHost } from "#node/kubelet/index.ts";
 import type { KubeletExtensionContext } from "#node/kubelet/public.ts";
 import { replicationExtension, type ReplicationHost } from "./index.ts";
+import { Replica } from "./replica.ts";
+import { SnapshotTree } from "./snapshot-tree.ts";
 import { Standby } from "./standby.ts";
 
 const generation = "0123456789abcdef";
@@ -72,4 +74,30 @@ test("an unused copy that cannot be deleted is a problem until a retry succeeds"
   destroy.mockResolvedValue();
   await world.advance(30_000);
   expect([extension.problems!(), await host.list("/pool/received")]).toEqual([[], []]);
+});
+
+test("a copy is never missing or of unknown age while it is being replaced", async () => {
+  const host = createInMemoryKubeletHost();
+  const kubelet = { world: createFakeWorld(), host, pool: { paths: { root: "/pool" }, findDamaged: async () => [] } };
+  const tools = { flush: async () => {}, destroy: (path: string) => host.removeTree(path) };
+  const parts = [kubelet as unknown as KubeletExtensionContext, tools as ReplicationHost] as const;
+  const tree = new SnapshotTree(...parts, "received");
+  const replica = new Replica(...parts, tree, "shop.m1");
+  async function replace(number: number): Promise<void> {
+    const snapshot = { directory: "db", generation: String(number).padStart(16, "0"), sizeBytes: 1, copyTime };
+    host.put(`${tree.pathOf("shop.m1", "db", snapshot.generation)}/rows`, "");
+    await replica.manifest.confirm([snapshot], 0);
+    await tree.keepOnly("shop.m1", "db", [snapshot]);
+  }
+  await replace(1);
+  const { list } = host;
+  host.list = async (path) => {
+    for (let turn = 0; turn < 20; turn++) await Promise.resolve();
+    return list(path);
+  };
+
+  const states = [];
+  for (const replaced = replace(2); Bun.peek.status(replaced) === "pending"; await Promise.resolve())
+    states.push(replica.state());
+  expect(new Set((await Promise.all(states)).map(({ copy }) => typeof copy?.ageMs))).toEqual(new Set(["number"]));
 });

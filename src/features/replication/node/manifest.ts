@@ -37,8 +37,13 @@ export class Manifest {
   readonly #host: ReplicationHost;
   readonly #directory: string;
   readonly #turn = new Semaphore(1);
-  /** The latest cycle of each directory. It is not on disk, so that an idle volume causes no writes. */
-  readonly #confirmed = new Map<string, { readonly snapshot: ReceivedSnapshot; readonly capturedMs: number }>();
+  /** The latest cycle of each directory's listed snapshot and its successor. It is not on disk, so that an idle volume causes no writes. */
+  readonly #confirmed = new Map<
+    string,
+    readonly { readonly snapshot: ReceivedSnapshot; readonly capturedMs: number }[]
+  >();
+  /** Counts the writes. A snapshot can be deleted as soon as a write has dropped it. */
+  version = 0;
   /** The changes that wait for the next write. */
   #batch: { readonly changes: Change[]; readonly written: PromiseWithResolvers<void> } | undefined;
 
@@ -65,10 +70,15 @@ export class Manifest {
   /** Replaces these directories' snapshots in one step. */
   async confirm(snapshots: readonly ReceivedSnapshot[], capturedMs: number): Promise<void> {
     await this.change((listed) => {
-      const byDirectory = new Map([...listed, ...snapshots].map((each) => [each.directory, each]));
+      const byDirectory = new Map(listed.map((each) => [each.directory, each]));
+      for (const snapshot of snapshots) {
+        const old = byDirectory.get(snapshot.directory);
+        const kept = (old && this.#confirmationOf(old)) ?? [];
+        this.#confirmed.set(snapshot.directory, [{ snapshot, capturedMs }, kept].flat());
+        byDirectory.set(snapshot.directory, snapshot);
+      }
       return [...byDirectory.values()];
     });
-    for (const snapshot of snapshots) this.#confirmed.set(snapshot.directory, { snapshot, capturedMs });
   }
 
   /** Changes that arrive during a write share the next one, so many volumes cost few flushes. */
@@ -86,14 +96,14 @@ export class Manifest {
       const [copyTime = ""] = snapshots.map((each) => each.copyTime).toSorted();
       await this.#host.flush(this.#directory);
       await this.#files.writeFile(`${this.#directory}/.manifest.json`, JSON.stringify({ copyTime, snapshots }), 0o600);
+      this.version++;
     };
     this.#turn.run(write).then(written.resolve, written.reject);
     return written.promise;
   }
 
   #confirmationOf({ directory, generation }: Pick<ReceivedSnapshot, "directory" | "generation">) {
-    const confirmed = this.#confirmed.get(directory);
-    return confirmed?.snapshot.generation === generation ? confirmed : undefined;
+    return this.#confirmed.get(directory)?.find(({ snapshot }) => snapshot.generation === generation);
   }
 }
 

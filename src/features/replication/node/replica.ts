@@ -81,6 +81,7 @@ export class Replica {
 
   /** Returns the listed snapshots that exist, because those are what a failover needs. */
   async snapshots(): Promise<readonly CheckedSnapshot[]> {
+    const { version } = this.manifest;
     const listed = await this.manifest.read();
     const { pool, world } = this.#kubelet;
     const result = pool.fault === undefined ? pool.findDamaged() : Promise.resolve(pool.damaged);
@@ -90,7 +91,7 @@ export class Replica {
       const isDamaged = damaged.includes(this.#tree.pathOf(this.#name, each.directory, each.generation));
       if (await this.#tree.has(this.#name, each)) present.push({ ...each, ...(isDamaged && { isDamaged }) });
     }
-    return present;
+    return present.length < listed.length && version !== this.manifest.version ? this.snapshots() : present;
   }
 
   /** Aborts the transfers, except those of `kept` directories, and waits for their end. */
