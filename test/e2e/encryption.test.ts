@@ -68,6 +68,8 @@ describe.skipIf(cannotRun(skipReason))("encryption at rest", () => {
     const { code, body } = await node.ask(restored, "GET", `${namespace}/secrets/s`);
     expect([code, body.message]).toEqual([500, expect.stringContaining("agent encryption import")]);
     await reports(restored, "critical SecretsUnreadable");
+    const empty = await first.cli(["encryption", "import", "/dev/null", "--data-dir", restored.dataDirectory]);
+    expect(empty).toMatchObject({ code: 1, stderr: expect.stringContaining("contains no key") });
     const imported = await first.cli(["encryption", "import", keys, "--data-dir", restored.dataDirectory]);
     expect(imported).toMatchObject({ code: 0 });
     await reports(restored);

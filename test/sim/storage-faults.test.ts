@@ -1,7 +1,8 @@
 /** Replicated volumes on nodes that respond, but whose disks are old, damaged, read-only or too full. */
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
-import { volumeRecordOf } from "#api/index.ts";
-import { volumeReplications } from "#features/replication/api/index.ts";
+import { parseLocation, volumeRecordOf } from "#api/index.ts";
+import { callKubelet } from "#api/kubelet/index.ts";
+import { primaryRoutes, volumeReplications } from "#features/replication/api/index.ts";
 import { resources } from "#lab/library/index.ts";
 import { ReplicatedCluster } from "./replicated-cluster.ts";
 import { hugeContent } from "./replication-host.ts";
@@ -282,6 +283,26 @@ test("nodes of 6773f193d and later ones replicate to each other", async () => {
   world.cluster.node(world.primary).kill();
   await world.until(() => world.apps.values().every(({ running }) => running), 20_000);
   await world.untilProtected("db");
+});
+
+test("a node of 6773f193d says which claim stops the copies of the others", async () => {
+  await using world = await ReplicatedCluster.start(["db", "logs"], { isCurrent: (name) => name.endsWith("2") });
+  const { client, clock } = world.cluster;
+  const spec = { template: { spec: { nodeSelector: { "kubernetes.io/hostname": world.primary } } } };
+  await world.run(() => client.patch(resources.statefulSets, { namespace: "default", name: "logs" }, { spec }, merge));
+  await clock.advance("3m");
+  expect((await world.statusOf("db"))!.message).toMatch(/logs cannot be copied.*upgraded/);
+});
+
+test("the last cycle of a handover takes no snapshot of a volume that a container still uses", async () => {
+  await using world = await ReplicatedCluster.start(["db"]);
+  const { primary, standby } = world;
+  const { directory } = parseLocation(volumeRecordOf(await world.volumeOf("db")).current);
+  const request = { name: `default.${primary}`, standby, sets: [[directory]], parents: [], isFinal: true };
+  const caller = { world: world.kubelets.get(primary)!.world, client: world.cluster.client };
+  expect(await world.run(() => callKubelet(caller, primary, primaryRoutes.capture, request))).toEqual([
+    { directory, error: "a container still uses the volume", isRewound: false },
+  ]);
 });
 
 test("a volume that no pod uses fails over without a critical alarm", async () => {

@@ -16,6 +16,7 @@ export interface LocalDirectory {
   readonly capacityBytes?: number;
   /** The PersistentVolume whose files these were until an import replaced them. Cleared when a pod mounts them. */
   readonly setAsideFrom?: string | undefined;
+  readonly setAsideAt?: string | undefined;
   /** Set if the directory was made from a standby's copy, which has the writes before this time. Cleared likewise. */
   readonly copyTime?: string | undefined;
   /** When the directory's claim was deleted. The node may free it early. Cleared likewise. */
@@ -43,6 +44,7 @@ const directory = objectProperty(
     claim: { type: "string", maxLength: 317, description: "The claim through which a pod last mounted the directory." },
     capacityBytes: countProperty,
     setAsideFrom: { type: "string", maxLength: 253, description: "The volume that had these files before an import." },
+    setAsideAt: { type: "string", maxLength: 64, description: "When the import began." },
     copyTime: { type: "string", maxLength: 20, description: "The time of the standby copy that these files are." },
     deletedAt: { type: "string", maxLength: 20, description: "When the claim of these files was deleted." },
     volumeUid: { type: "string", maxLength: 64, description: "The PersistentVolume that last had these files." },

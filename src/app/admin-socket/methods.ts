@@ -129,6 +129,7 @@ export const adminMethods = {
     { path, isCopy }: { readonly path: string; readonly isCopy?: boolean },
   ) {
     const keys = readEncryptionKeyFile(path);
+    if (keys.length === 0) throw new Error(`${path} contains no key; nothing was imported`);
     const names = await encryptionOf(node).import(keys);
     if (isCopy) await recordKeysCopied(node.storage!, keys);
     return names;

@@ -338,7 +338,7 @@ const faults: Readonly<Record<string, { readonly mayLose: boolean; run(context: 
       const others = machines.machines.filter((each) => each !== primary).map(({ name }) => name);
       await machines.cli("create", "namespace", "logs");
       for (const name of others) await machines.cli("cordon", name);
-      const fill = ["sh", "-c", "test -e /data/log || head -c 20G /dev/zero > /data/log; sleep 1000000"];
+      const fill = ["sh", "-c", "test -e /data/log || dd if=/dev/zero of=/data/log bs=1M count=20000; sleep 1000000"];
       const flags = ["--image", busyboxImage, "--volume", "/data:10Mi:replicated", "--no-wait"];
       await machines.cli("deploy", "fill", "-n", "logs", ...flags, "--", ...fill);
       const problem = await machines.untilProblem("VolumeOverClaim", primary.name);
@@ -358,13 +358,14 @@ const faults: Readonly<Record<string, { readonly mayLose: boolean; run(context: 
         join(machines.directory, `${crypto.randomUUID()}.${each}`),
       ) as [string, string, string];
       await first.must("agent", "snapshot", "save", snapshot);
-      await first.must("cp", "/var/lib/kubun/encryption.keys", keys);
+      await first.must("agent", "encryption", "export", keys);
       await primary.cutPower();
       await untilFailedOver(context);
       await primary.boot();
       await context.shop.untilProtected();
 
-      for (const machine of machines.machines) await machine.must("agent", "reset", "--yes");
+      for (const machine of machines.machines)
+        await machine.must("sh", "-ec", "systemctl stop kubun; agent reset --yes");
       await first.must("agent", "snapshot", "restore", snapshot, "--missing-nodes", "keep");
       await first.must("agent", "install", "--no-check");
       await first.must("agent", "encryption", "import", keys);

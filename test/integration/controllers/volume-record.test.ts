@@ -115,6 +115,14 @@ test("a former directory is labeled as superseded", async () => {
   expect(labeled).toMatchObject([{ line: expect.stringContaining("nodes/m1/"), supersededBy: "m2/data.new" }]);
 });
 
+test("the files that an import has replaced are listed, with their time", async () => {
+  await report("m1", "data.old", { setAsideFrom: "data", setAsideAt: forgotten });
+  await controller.reconcile("data");
+  expect((await record()).former).toEqual([
+    { location: "m1/data.old", mayBeNewer: false, cause: "import", dataTime: forgotten },
+  ]);
+});
+
 test("a restore whose command has died is finished", async () => {
   const commit = { from: "m1/data", to: "m2/data.new", nowMs: startMs };
   await changeVolume(api.client, await volume(), (old) => commitVolume(old, restore, commit));

@@ -105,6 +105,28 @@ test("a claim that its StatefulSet has created again gets the deleted files only
   expect(site.hasOnDisk("new")).toBe(true);
 });
 
+test("a restore that cannot stop its pod is a problem until the policy is removed", async () => {
+  await using site = await startSite();
+  await site.fill("shop", claimOf("db"), "old");
+  const common = { apiVersion: "admissionregistration.k8s.io/v1", metadata: { name: "keep" } };
+  const resourceRules = [{ apiGroups: [""], apiVersions: ["v1"], operations: ["DELETE"], resources: ["pods"] }];
+  const policy = { matchConstraints: { resourceRules }, validations: [{ expression: "false" }] };
+  const binding = { policyName: "keep", validationActions: ["Deny"] };
+  await site.until(() =>
+    site.cluster.apply([
+      { ...common, kind: "ValidatingAdmissionPolicy", spec: policy },
+      { ...common, kind: "ValidatingAdmissionPolicyBinding", spec: binding },
+    ]),
+  );
+  await site.cluster.clock.advance("5s");
+  expect((await site.run("volume restore db -n shop --empty --force --yes")).code).toBe(1);
+  await site.cluster.clock.advance("11m");
+  expect(await problemsOf(site)).toEqual(["VolumeSwitchStalled"]);
+  await site.must("delete validatingadmissionpolicybinding keep");
+  await site.until(async () => (await problemsOf(site)).length === 0, "20m");
+  await site.until(() => site.running.size === 0);
+});
+
 test("a replicated claim comes back replicated", async () => {
   await using site = await startSite({ workers: 2 });
   await site.fill("shop", claimOf("db", "replicated"), "1,2,3");

@@ -40,7 +40,10 @@ export const readKeyFileText = (path: string): string =>
   readMirroredFile(path, isKeyFileValid) ?? readFileSync(path, "utf8");
 
 const keyLinesOf = (text: string): readonly string[] =>
-  text.split("\n").filter((line) => line !== "" && !line.startsWith("#"));
+  text
+    .split(/[\r\n]/)
+    .map((line) => line.trim())
+    .filter((line) => line !== "" && !line.startsWith("#"));
 
 const keyPattern = /^[A-Za-z0-9+/]{43}=$/;
 

@@ -25,9 +25,16 @@ export function reviewedRecordOf(
   const own = directories.filter(({ volumeUid }) => volumeUid === firstUidOf(volume));
   let next = adoptForgottenCopies(record, new Map(own.map((each) => [each.location, each])));
   // An import swaps directories on its node, and cannot write the record. Its label describes the files too, so it displaces no other copy.
-  for (const { location } of directories.filter(({ setAsideFrom }) => setAsideFrom === volume.metadata.name)) {
+  for (const { location, setAsideAt } of directories.filter(
+    ({ setAsideFrom }) => setAsideFrom === volume.metadata.name,
+  )) {
     if (next.former.filter(({ mayBeNewer }) => !mayBeNewer).length < formerCopiesMax)
-      next = keepCopy(next, { location, mayBeNewer: false, cause: "import" });
+      next = keepCopy(next, {
+        location,
+        mayBeNewer: false,
+        cause: "import",
+        ...(setAsideAt && { dataTime: setAsideAt }),
+      });
   }
   return next;
 }

@@ -51,6 +51,7 @@ const volumeMetadataSchema = v.object({
   claim: text,
   capacityBytes: v.exactOptional(v.pipe(v.number(), v.safeInteger())),
   setAsideFrom: text,
+  setAsideAt: text,
   copyTime: text,
   deletedAt: text,
   volumeUid: text,

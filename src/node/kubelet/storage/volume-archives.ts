@@ -4,7 +4,14 @@
  */
 import { basename } from "node:path/posix";
 import { type Client, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
-import { claimUsersOf, isLocalVolume, isMountOnlyPod, newVolumeDirectoryName, storageBytes } from "#api/index.ts";
+import {
+  formatTime,
+  claimUsersOf,
+  isLocalVolume,
+  isMountOnlyPod,
+  newVolumeDirectoryName,
+  storageBytes,
+} from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { repeat, type World } from "#lib/base/index.ts";
 import type { ProcessSession } from "#node/runtime/index.ts";
@@ -145,7 +152,12 @@ export class VolumeArchives {
       );
     return {
       path: local.pathOf("localVolumes", newVolumeDirectoryName(volume, world.random.uuid().slice(0, 8))),
-      label: { claim: `${claimRef.namespace}/${claimRef.name}`, capacityBytes, setAsideFrom: volume.metadata.name },
+      label: {
+        claim: `${claimRef.namespace}/${claimRef.name}`,
+        capacityBytes,
+        setAsideFrom: volume.metadata.name,
+        setAsideAt: formatTime(world.clock.now()),
+      },
     };
   }
 
