@@ -119,8 +119,8 @@ class Shop {
   readonly orders = new Map<number, number>();
   /** The most PostgreSQL servers that ran at once. */
   writersMax = 0;
-  /** For each claim that had a conflict, the time up to which its newer files were said to have all writes. */
-  readonly conflictTimes = new Map<string, number>();
+  /** For each claim, the earliest time after which writes were reported as possibly lost. */
+  readonly #reportedMs = new Map<string, number>();
   readonly #machines: Servers;
   #nextId = 1;
 
@@ -174,6 +174,16 @@ class Shop {
     return eventually("the volumes are protected", find, waitMs, 1_000);
   }
 
+  noteReport(claim: string, time: string): void {
+    this.#reportedMs.set(claim, Math.min(Date.parse(time), this.#reportedMs.get(claim) ?? Infinity));
+  }
+
+  async noteRewinds(): Promise<void> {
+    const { items } = await this.#machines.json<{ items: PersistentVolumeClaim[] }>("get", "pvc", "-n", "shop");
+    for (const claim of items)
+      for (const { backupTime } of rewindsOf(claim)) if (backupTime) this.noteReport(claim.metadata.name, backupTime);
+  }
+
   /** Checks both stores, and then acknowledges their rewinds. Returns the seconds of orders that were lost. */
   async verify({ mayLose }: { readonly mayLose: boolean }): Promise<number> {
     const machines = this.#machines;
@@ -185,12 +195,9 @@ class Shop {
     const lostMs: number[] = [];
     for (const [name, read] of Object.entries(stores)) {
       const stored = new Set((await eventually(`${name} responds`, read, waitMs)).split("\n").map(Number));
-      const claim = await machines.json<PersistentVolumeClaim>("get", "pvc", name, "-n", "shop");
-      const reportedMs = Math.min(
-        ...rewindsOf(claim).flatMap(({ backupTime }) => (backupTime ? Date.parse(backupTime) : [])),
-        this.conflictTimes.get(name) ?? Infinity,
-      );
-      this.conflictTimes.delete(name);
+      await this.noteRewinds();
+      const reportedMs = this.#reportedMs.get(name) ?? Infinity;
+      this.#reportedMs.delete(name);
       const lost = acknowledged.filter(([id]) => !stored.has(id));
       expect(lost.filter(([, atMs]) => !mayLose || atMs < reportedMs)).toEqual([]);
       for (const [id, atMs] of lost) if (this.orders.delete(id)) lostMs.push(atMs);
@@ -265,7 +272,7 @@ async function resolveConflicts({ machines, shop }: FaultContext): Promise<void>
   const resolve = async () => {
     const conflicts = await machines.problems("VolumeConflict");
     for (const conflict of conflicts) {
-      shop.conflictTimes.set(conflict.object.name, Date.parse(String(conflict.parameters!["time"])));
+      shop.noteReport(conflict.object.name, String(conflict.parameters!["time"]));
       await machines.carryOut(conflict, "--yes");
     }
     const { items } = await machines.json<{ items: VolumeReplication[] }>("get", "volumereplications");
@@ -363,6 +370,8 @@ const faults: Readonly<Record<string, { readonly mayLose: boolean; run(context: 
       await untilFailedOver(context);
       await primary.boot();
       await context.shop.untilProtected();
+      // The restore takes the failover's report back too.
+      await context.shop.noteRewinds();
 
       for (const machine of machines.machines)
         await machine.must("sh", "-ec", "systemctl stop kubun; agent reset --yes");
