@@ -80,7 +80,7 @@ test("a copy is never missing or of unknown age while it is being replaced", asy
   const host = createInMemoryKubeletHost();
   const kubelet = { world: createFakeWorld(), host, pool: { paths: { root: "/pool" }, findDamaged: async () => [] } };
   const tools = { flush: async () => {}, destroy: (path: string) => host.removeTree(path) };
-  const parts = [kubelet as unknown as KubeletExtensionContext, tools as ReplicationHost] as const;
+  const parts = [kubelet as unknown as KubeletExtensionContext, tools as unknown as ReplicationHost] as const;
   const tree = new SnapshotTree(...parts, "received");
   const replica = new Replica(...parts, tree, "shop.m1");
   async function replace(number: number): Promise<void> {
