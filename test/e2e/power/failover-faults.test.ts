@@ -108,6 +108,14 @@ class Servers extends SystemdCluster {
     await this.machines.find(({ isOn }) => isOn)!.must("sh", "-ec", `${command} ${flags}`);
   }
 
+  async printState(): Promise<void> {
+    const script =
+      "agent status; agent volume list; agent get volumereplications -o yaml; agent events -n shop | tail -n 30";
+    console.log((await this.machines.find(({ isOn }) => isOn)!.run("sh", "-c", script)).stdout);
+    for (const machine of this.machines.filter(({ isOn }) => isOn))
+      console.log(machine.name, (await machine.run("journalctl", "--unit=kubun", "--lines=30")).stdout);
+  }
+
   async untilReplicationSays(text: string): Promise<void> {
     const says = async () => (await this.cli("get", "volumereplications")).includes(text);
     await eventually(`a replication says "${text}"`, says, waitMs);
@@ -503,8 +511,9 @@ describe.skipIf(cannotRun(skipReason, noSystemd, noBtrfs, noTool("applications")
           await Bun.sleep(random.between(0, 10_000));
           const startMs = Date.now();
           // If cleaning up fails too, the test runner shows neither error.
-          await faults[name]!.run({ machines, shop, archive, ...nodes }).catch((error: unknown) => {
+          await faults[name]!.run({ machines, shop, archive, ...nodes }).catch(async (error: unknown) => {
             console.error(name, error);
+            await machines.printState();
             throw error;
           });
           await shop.untilProtected();
