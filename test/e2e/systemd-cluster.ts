@@ -38,8 +38,12 @@ export class SystemdCluster implements AsyncDisposable {
     await machine.boot();
     await machine.must(...(this.#isUpgradable ? ["cp"] : ["ln", "-s"]), this.#binary, "/usr/local/bin/agent");
     await machine.must("agent", "install", "--no-check", ...joining, ...flags);
-    if (machine === first)
-      await first.must("agent", "image", "import", this.#write("image", await busyboxTar()), "--name", busyboxImage);
+    if (machine === first) await this.importBusybox();
+  }
+
+  async importBusybox(): Promise<void> {
+    const archive = this.#write("image", await busyboxTar());
+    await this.machines[0]!.must("agent", "image", "import", archive, "--name", busyboxImage);
   }
 
   async apply(...items: readonly object[]): Promise<void> {

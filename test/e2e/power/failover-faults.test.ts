@@ -91,10 +91,10 @@ class Servers extends SystemdCluster {
     return this.machines.find((each) => each.name === name)!;
   }
 
-  async problems(code: string): Promise<readonly Problem[]> {
+  async problems(...codes: string[]): Promise<readonly Problem[]> {
     const { stdout } = await this.machines.find(({ isOn }) => isOn)!.run("agent", "status", "-o", "json");
     const { problems } = JSON.parse(stdout) as { problems: RootCauseProblem[] };
-    return withConsequences(problems).filter((each) => each.code === code);
+    return withConsequences(problems).filter(({ code }) => codes.includes(code));
   }
 
   untilProblem(code: string, name?: string): Promise<Problem> {
@@ -276,7 +276,10 @@ async function flipBit({ machines, shop }: FaultContext, machine: SystemdMachine
 
 /** Chooses the newer files of the database, and of the cache if that has a conflict too. */
 async function resolveConflicts({ machines, shop }: FaultContext): Promise<void> {
-  await machines.untilProblem("VolumeConflict", "db");
+  // A node that is too slow to lift its fence before it stops fails over instead, to the same newer files.
+  const isNoticed = async () =>
+    (await machines.problems("VolumeConflict", "VolumeFailedOver")).some(({ object }) => object.name === "db");
+  await eventually("agent status reports the database", isNoticed, waitMs, 1_000);
   const resolve = async () => {
     const conflicts = await machines.problems("VolumeConflict");
     for (const conflict of conflicts) {
@@ -391,6 +394,7 @@ const faults: Readonly<Record<string, { readonly mayLose: boolean; run(context: 
         await machine.must("agent", "install", "--no-check", "--join", first.address, "--token-file", token);
       }
       for (const machine of machines.machines) await machine.must("agent", "image", "load", context.archive);
+      await machines.importBusybox();
       await resolveConflicts(context);
     },
   },
