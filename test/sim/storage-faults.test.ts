@@ -38,7 +38,12 @@ describe("a primary that has gone back in time", () => {
     await rewind(world);
     cluster.node(primary).start();
     const { current, former } = await untilConflict(world);
-    await cluster.clock.advance("3m");
+    await cluster.clock.advance("1m");
+    const podUids = async () =>
+      (await world.run(() => cluster.client.list(resources.pods, {}))).items.map(({ metadata }) => metadata.uid);
+    const waiting = await podUids();
+    await cluster.clock.advance("2m");
+    expect(await podUids()).toEqual(waiting);
     expect(world.app("db").starts).toHaveLength(1);
     const newer = former[0]!.location;
     expect(await world.problems()).toMatchObject([

@@ -356,6 +356,7 @@ describe.skipIf(cannotRun(skipReason))("an attacker with a stolen server", () =>
   test("cannot prevent the recovered server from joining with a new token", async () => {
     await nodes["m1"]!.must(["wait", "node/m3", "--for=condition=Ready=Unknown", "--timeout=170s"]);
     await joinAs("m3", "server");
+    await agent("encryption", "export", join(outside, "keys"), ...local());
     const isAboutKeys = ({ code }: { readonly code: string }) => /Keys|Credential|Certificate|Node|Network/.test(code);
     await eventually(
       "the status is clean",

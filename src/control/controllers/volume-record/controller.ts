@@ -56,6 +56,8 @@ export const volumeRecordController = defineController({
     inventories.addIndex(byVolume, ({ spec }) => [...new Set(spec.directories.flatMap(volumeKeysOf))]);
     /** When each restore's hold was first seen, by the volume's name. */
     const heldSince = new Map<string, { readonly epoch: number | undefined; readonly atMs: number }>();
+    /** The version of each volume in conflict whose pods were stopped. Their replacements see the hold, and wait. */
+    const stoppedAt = new Map<string, string | undefined>();
 
     function directoriesOf(volume: PersistentVolume): readonly LocatedDirectory[] {
       const { name } = volume.metadata;
@@ -98,14 +100,18 @@ export const volumeRecordController = defineController({
           return [...new Set(named.map((each) => each.metadata.name))];
         }),
       ],
-      memories: [{ forget: (name) => void heldSince.delete(name) }],
+      memories: [heldSince, stoppedAt].map((each) => ({ forget: (name: string) => void each.delete(name) })),
       async reconcile(cached, name) {
         if (!isLocalVolume(cached) || cached.status?.phase === "Released") return undefined;
         const directories = directoriesOf(cached);
         // A label can be newer than the cache, but then the write conflicts, and the latest record is reviewed instead.
         let volume = await changeVolume(client, cached, (record) => reviewedRecordOf(cached, record, directories));
         const { holder, epochs } = volumeRecordOf(volume);
-        if (holder?.kind === "conflict") await stopVolumePods(client, holder, [volume], () => false);
+        if (holder?.kind !== "conflict") stoppedAt.delete(name);
+        else if (stoppedAt.get(name) !== volume.metadata.resourceVersion) {
+          await stopVolumePods(client, holder, [volume], () => false);
+          stoppedAt.set(name, volume.metadata.resourceVersion);
+        }
         if (holder?.kind === "restore") {
           const epoch = parseTime(epochs.at(-1));
           if (heldSince.get(name)?.epoch !== epoch || !heldSince.has(name))
@@ -114,7 +120,7 @@ export const volumeRecordController = defineController({
           if (leftMs > 0) return { requeueAfterMs: leftMs };
           await finishSwitch(client, holder, [volume], () => false);
         } else heldSince.delete(name);
-        if (holder !== undefined) return holder.kind === "conflict" ? { requeueAfterMs: retryMs } : undefined;
+        if (holder !== undefined) return undefined;
 
         if (unreportedRewindsOf(volumeRecordOf(volume)).length > 0) {
           // A cached record could report a rewind again that the user has acknowledged.
