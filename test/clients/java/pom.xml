@@ -4,16 +4,19 @@
   <groupId>dev.kubun</groupId>
   <artifactId>clients</artifactId>
   <version>1</version>
+  <properties>
+    <maven.compiler.release>25</maven.compiler.release>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>io.fabric8</groupId>
       <artifactId>kubernetes-client</artifactId>
-      <version>7.3.1</version>
+      <version>8.0.0</version>
     </dependency>
     <dependency>
       <groupId>io.kubernetes</groupId>
       <artifactId>client-java</artifactId>
-      <version>24.0.0</version>
+      <version>27.0.1</version>
     </dependency>
   </dependencies>
 </project>
