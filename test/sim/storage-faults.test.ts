@@ -290,6 +290,25 @@ test("nodes of 6773f193d and later ones replicate to each other", async () => {
   await world.untilProtected("db");
 });
 
+test("a failover from a node that is up starts no pod until the old one has stopped", async () => {
+  await using world = await ReplicatedCluster.start(["db"]);
+  const { client, clock } = world.cluster;
+  const old = world.app("db").running!;
+  old.onTerminate(() => old.sleep(25_000));
+  const { spec } = await world.run(() => client.get(resources.pods, { namespace: "default", name: "db-0" }));
+  const request = { spec: { promote: true } };
+  await world.run(() => client.patch(volumeReplications, { name: `default.${world.primary}` }, request, merge));
+  await clock.advance("5s");
+  // A ReplicaSet replaces a pod that is terminating.
+  const metadata = { namespace: "default", name: "next" };
+  await world.run(() => client.create(resources.pods, { metadata, spec: { ...spec, nodeName: undefined } }));
+  const nodeOfNext = async () => (await world.run(() => client.get(resources.pods, metadata))).spec.nodeName;
+  await clock.advance("15s");
+  expect([world.app("db").running === old, await nodeOfNext()]).toEqual([true, undefined]);
+  await clock.advance("10s");
+  expect(await nodeOfNext()).toBe(world.standby);
+});
+
 test("a node of 6773f193d says which claim stops the copies of the others", async () => {
   await using world = await ReplicatedCluster.start(["db", "logs"], { isCurrent: (name) => name.endsWith("2") });
   const { client, clock } = world.cluster;

@@ -1,5 +1,12 @@
-import { notReadyTaint, singleWriterVolumeOf, unreachableTaint } from "#api/index.ts";
-import type { Pod, Volume } from "#api/types/core.v1.ts";
+import {
+  isLocalVolume,
+  localVolumeNodeOf,
+  notReadyTaint,
+  singleWriterVolumeOf,
+  unreachableTaint,
+  volumeHolderOf,
+} from "#api/index.ts";
+import type { PersistentVolume, Pod, Volume } from "#api/types/core.v1.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { Plugin } from "./plugin.ts";
 
@@ -15,9 +22,12 @@ export const volumeRestrictions: Plugin = {
   filter: ({ pod, claims }, { cluster, storage }) => {
     const disks = disksOf(pod);
     const exclusive = claims.filter((key) => storage.claim(key)?.spec?.accessModes?.includes("ReadWriteOncePod"));
-    const holders = claims
-      .filter((key) => singleWriterVolumeOf(key, storage))
-      .flatMap((key) => [...cluster.nodesWithClaim(key)].filter((node) => awaitsRelease(node, key)));
+    const holders = claims.flatMap((key) => {
+      const users = [...cluster.nodesWithClaim(key)];
+      if (singleWriterVolumeOf(key, storage)) return users.filter((node) => awaitsRelease(node, key));
+      const volume = storage.volume(storage.claim(key)?.spec?.volumeName ?? "");
+      return volume && isLocalVolume(volume) ? users.filter((node) => hasFormerFiles(node, volume)) : [];
+    });
     if (disks.length === 0 && exclusive.length === 0 && holders.length === 0) return undefined;
     return (node) => {
       for (const { pod: other } of disks.length > 0 ? node.pods : []) {
@@ -40,10 +50,21 @@ export const volumeRestrictions: Plugin = {
 };
 
 /** Reports whether a pod on the node may still write to the PVC while it is terminating or its node is down. */
-function awaitsRelease({ node, pods }: NodeInfo, claimKey: string): boolean {
-  const isDown = !node || node.spec?.taints?.some(({ key }) => key === unreachableTaint || key === notReadyTaint);
-  return isDown || pods.some(({ pod, claims }) => pod.metadata.deletionTimestamp && claims.includes(claimKey));
+function awaitsRelease(info: NodeInfo, claimKey: string): boolean {
+  return (
+    isDown(info) || info.pods.some(({ pod, claims }) => pod.metadata.deletionTimestamp && claims.includes(claimKey))
+  );
 }
+
+/**
+ * Reports whether a restore or failover has taken the volume from this node, whose pod is about to stop. A user has
+ * vouched for a node that is down, and a move waits for the pod by itself.
+ */
+const hasFormerFiles = (info: NodeInfo, volume: PersistentVolume): boolean =>
+  !isDown(info) && info.node!.metadata.name !== localVolumeNodeOf(volume) && volumeHolderOf(volume)?.kind !== "move";
+
+const isDown = ({ node }: NodeInfo): boolean =>
+  !node || (node.spec?.taints?.some(({ key }) => key === unreachableTaint || key === notReadyTaint) ?? false);
 
 interface Disk {
   readonly id: string;
