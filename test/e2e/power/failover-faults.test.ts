@@ -354,6 +354,8 @@ const faults: Readonly<Record<string, { readonly mayLose: boolean; run(context: 
     mayLose: false,
     async run({ machines, shop, primary }) {
       const others = machines.machines.filter((each) => each !== primary).map(({ name }) => name);
+      const imageMegabytes = async () => Number.parseInt(await primary.must("du", "-m", `${pool}.img`), 10);
+      const megabytes = await imageMegabytes();
       await machines.cli("create", "namespace", "logs");
       for (const name of others) await machines.cli("cordon", name);
       const fill = ["sh", "-c", "test -e /data/log || dd if=/dev/zero of=/data/log bs=1M count=20000; sleep 1000000"];
@@ -365,6 +367,13 @@ const faults: Readonly<Record<string, { readonly mayLose: boolean; run(context: 
       await shop.untilServing();
       await machines.cli("delete", "namespace", "logs");
       await machines.cli("erase", "namespace", "logs", "--yes");
+      expect(await machines.cli("logs", "-n", "shop", "deployment/db")).not.toContain("No space left");
+      await eventually(
+        "the pool returns the space",
+        async () => (await imageMegabytes()) < megabytes + 1024,
+        waitMs,
+        1_000,
+      );
     },
   },
   "cluster restore": {
