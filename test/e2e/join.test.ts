@@ -179,7 +179,7 @@ describe.skipIf(cannotRun(skipReason))("a cluster of several nodes", () => {
     await third.stop();
     await eventually("status shows that there is no leader", async () => {
       const { code, stdout } = await asked.cli(["status", "--data-dir", asked.dataDirectory]);
-      return code === 1 && stdout.includes("2 of the 3 voters must run");
+      return code === 1 && stdout.includes("2 of the 3 voters must work");
     });
     const old = await asked.kubectl(["get", "--raw", "/api/v1/namespaces/default/configmaps?resourceVersion=0"]);
     expect(old.stdout).toContain("shared");

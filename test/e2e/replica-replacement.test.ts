@@ -107,7 +107,8 @@ describe.skipIf(cannotRun(skipReason))("two damaged servers, and an intact one t
       return members.filter(({ role }) => /leader|voter/.test(role)).length === 3;
     });
     await second.crash();
-    const rows = ["row-one", "row-two", "row-three"];
+    // Damage in the last write would look like a write that the crash has torn.
+    const rows = ["row-one", "row-two", "row-three", "row-four", "row-five"];
     for (const name of rows) await until(name, async () => (await first.cli(["create", "configmap", name])).code === 0);
     await Promise.all([first.crash(), third.crash()]);
     for (const [node, row] of [
