@@ -133,3 +133,7 @@ func (driver) UnprepareResourceClaims(_ context.Context, claims []kubeletplugin.
 func (driver) HandleError(_ context.Context, err error, message string) {
 	fmt.Fprintln(os.Stderr, message, err)
 }
+
+func (driver) WatchHealthStatus(context.Context, chan<- kubeletplugin.DeviceHealthReport) error {
+	return kubeletplugin.ErrHealthNotSupported
+}
