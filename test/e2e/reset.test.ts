@@ -99,6 +99,7 @@ describe.skipIf(cannotRun(skipReason))("agent reset", () => {
 
       const volume = await runWorkload(cluster);
       using inVolume = await mountDisk(join(volume, "media"));
+      await cluster.must(["annotate", "namespace", "kube-system", "kubun.dev/deletion-retention=off"]);
       await cluster.must(["delete", "pod/writer", "pvc/data"]);
       await eventually(
         "the deletion is refused",

@@ -1,7 +1,8 @@
-/** Keeps a claim on its local or retained PersistentVolume, because the claim is gone by the time that the volume is released. Pure. */
+/** Keeps a claim on its local PersistentVolume, because the claim is gone by the time that the volume is released. Pure. */
 import * as v from "valibot";
 import { opaqueObject, tryDecodeJson } from "#lib/base/schema/index.ts";
 import type { Manifest } from "../meta/object.ts";
+import { parseTime } from "../meta/time.ts";
 import type { Namespace, PersistentVolume, PersistentVolumeClaim } from "../types/core.v1.ts";
 
 export interface SavedClaim {
@@ -10,7 +11,7 @@ export interface SavedClaim {
   readonly namespaceUid?: string | undefined;
 }
 
-/** On a PersistentVolume whose claim is going: a `SavedClaim` as JSON. */
+/** On a local PersistentVolume whose claim is going: a `SavedClaim` as JSON. */
 export const savedClaimAnnotation = "local.kubun.dev/deleted-claim";
 
 /** A tenant chooses the size of a claim, and the copy no longer counts against its share of the store. */
@@ -27,23 +28,28 @@ export function encodeSavedClaim({ metadata, spec }: PersistentVolumeClaim, name
   return [encode(metadata.annotations), encode(undefined)].find(({ length }) => length <= lengthMax);
 }
 
+/** A volume is released a moment after its claim has gone, and the namespace may have been replaced in between. */
+const releaseMsMax = 60_000;
+
 const savedClaimSchema = v.object({
   claim: v.object({ metadata: opaqueObject(), spec: opaqueObject() }),
   namespaceUid: v.optional(v.string()),
 });
 
 /**
- * Derives the claim from the volume if none was saved, as after the forced removal of its finalizer.
+ * Derives the claim from the volume if none was saved, as for a volume that is not local.
  *
- * @param current the namespace that has the name of the claim's now; it is the claim's if it is older than the volume
+ * @param current the namespace that has the name of the claim's now; it is the claim's if it was there before the claim went
  */
-export function savedClaimOf({ metadata, spec }: PersistentVolume, current: Namespace | undefined): SavedClaim {
+export function savedClaimOf({ metadata, spec, status }: PersistentVolume, current: Namespace | undefined): SavedClaim {
   const { namespace, name = "", uid } = spec.claimRef ?? {};
   const saved = tryDecodeJson(savedClaimSchema, metadata.annotations?.[savedClaimAnnotation]) as SavedClaim | undefined;
   if (saved !== undefined && saved.claim.metadata.uid === uid) return saved;
   const { accessModes, capacity: requests, storageClassName = "", volumeMode } = spec;
   const claimSpec = { accessModes, resources: { requests }, storageClassName, volumeMode, volumeName: metadata.name };
-  const isOwn = current !== undefined && current.metadata.creationTimestamp! <= metadata.creationTimestamp!;
+  const releasedMs = status?.phase === "Released" ? (parseTime(status.lastPhaseTransitionTime) ?? 0) : 0;
+  const latestMs = Math.max(Date.parse(metadata.creationTimestamp!), releasedMs - releaseMsMax);
+  const isOwn = current !== undefined && Date.parse(current.metadata.creationTimestamp!) <= latestMs;
   return {
     claim: { metadata: { namespace, name, uid }, spec: claimSpec },
     namespaceUid: isOwn ? current.metadata.uid : undefined,

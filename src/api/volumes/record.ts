@@ -4,7 +4,7 @@
  * one write. Only `transitions.ts` changes it.
  */
 import * as v from "valibot";
-import { dictionary, type Infer, tryDecodeJson } from "#lib/base/schema/index.ts";
+import { dictionary, tryDecodeJson } from "#lib/base/schema/index.ts";
 import {
   localDirectoryOf,
   localVolumeAnnotations as keys,
@@ -32,26 +32,30 @@ export interface VolumeRecord {
 export type VolumeHolder =
   { readonly kind: "move" | "restore"; readonly name: string } | { readonly kind: "failover" | "conflict" };
 
-const formerDetailsSchema = v.object({
+export interface FormerCopy {
+  readonly location: string;
+  /** Nobody could see the files when they were replaced, so they may have writes that exist nowhere else. */
+  readonly mayBeNewer: boolean;
   /**
    * - `idle-failover`: no pod used the volume at the time.
    * - `found`: kubun has discovered the copy. It never was the current one in this record.
    */
-  cause: v.optional(v.picklist(["restore", "failover", "idle-failover", "import", "found"])),
+  readonly cause?: (typeof causes)[number] | undefined;
   /** The copy has the writes up to this time, or at least to this time if it was found. */
-  dataTime: v.optional(v.string()),
+  readonly dataTime?: string | undefined;
   /** The files that replaced the copy have only the writes before this time. */
-  rewoundTo: v.optional(v.string()),
+  readonly rewoundTo?: string | undefined;
   /** Set until the claim's annotation has the rewind. */
-  isUnreported: v.optional(v.boolean()),
-});
-
-export interface FormerCopy extends Readonly<Infer<typeof formerDetailsSchema>> {
-  readonly location: string;
-  /** Nobody could see the files when they were replaced, so they may have writes that exist nowhere else. */
-  readonly mayBeNewer: boolean;
+  readonly isUnreported?: boolean | undefined;
 }
 
+const causes = ["restore", "failover", "idle-failover", "import", "found"] as const;
+const formerDetailsSchema = v.object({
+  cause: v.optional(v.picklist(causes)),
+  dataTime: v.optional(v.string()),
+  rewoundTo: v.optional(v.string()),
+  isUnreported: v.optional(v.boolean()),
+});
 const historySchema = v.object({ epochs: v.array(v.string()), former: dictionary(formerDetailsSchema) });
 
 /** What the annotation has for holders other than a move, whose name has no slash. */

@@ -203,9 +203,17 @@ test("a retained volume that is older than its namespace, and not local, comes b
   await site.addNamespace("later");
   await site.until(() => site.cluster.apply(claimOf("db", ""), { namespace: "later" }));
   await site.until(async () => (await site.volumes())[0]!.status?.phase === "Bound");
+  await site.cluster.clock.advance("2m");
   await site.must("delete pvc db -n later");
   await site.must("undelete pvc db -n later");
   expect((await site.volumes())[0]!.status?.phase).toBe("Bound");
+
+  await site.must("delete namespace later");
+  await site.addNamespace("later");
+  expect(await site.run("undelete pvc db -n later")).toMatchObject({
+    code: 1,
+    errors: expect.stringContaining("earlier namespace"),
+  });
 });
 
 test("a claim is deleted and brought back while its node is down", async () => {

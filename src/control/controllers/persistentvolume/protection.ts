@@ -51,10 +51,9 @@ export const claimProtection = defineController({
     pods.addIndex(byPvcKey, pvcKeysOf);
 
     /** Never holds up the deletion, because `agent undelete` can derive a plain claim from the volume. */
-    async function saveOnVolume(claim: PersistentVolumeClaim): Promise<void> {
+    async function saveOnLocalVolume(claim: PersistentVolumeClaim): Promise<void> {
       const volume = volumes.get(claim.spec.volumeName ?? "");
-      if (volume === undefined || !isBoundTo(volume, claim)) return;
-      if (!isLocalVolume(volume) && volume.spec.persistentVolumeReclaimPolicy !== "Retain") return;
+      if (volume === undefined || !isLocalVolume(volume) || !isBoundTo(volume, claim)) return;
       const { name, uid } = volume.metadata;
       const saved = encodeSavedClaim(claim, namespaces.get(claim.metadata.namespace)?.metadata.uid);
       const patch = { metadata: { uid, annotations: { [savedClaimAnnotation]: saved } } };
@@ -75,7 +74,7 @@ export const claimProtection = defineController({
         // The informer may not have seen a newly created pod yet.
         const { items } = await client.list(podResource, { namespace: claim.metadata.namespace });
         if (items.some(isUsing)) return;
-        await saveOnVolume(claim);
+        await saveOnLocalVolume(claim);
         await removeFinalizer(client, claimResource, claim, claimFinalizer);
       },
     };
