@@ -91,10 +91,10 @@ class Servers extends SystemdCluster {
     return this.machines.find((each) => each.name === name)!;
   }
 
-  async problems(...codes: string[]): Promise<readonly Problem[]> {
+  async problems(code: string): Promise<readonly Problem[]> {
     const { stdout } = await this.machines.find(({ isOn }) => isOn)!.run("agent", "status", "-o", "json");
     const { problems } = JSON.parse(stdout) as { problems: RootCauseProblem[] };
-    return withConsequences(problems).filter(({ code }) => codes.includes(code));
+    return withConsequences(problems).filter((each) => each.code === code);
   }
 
   untilProblem(code: string, name?: string): Promise<Problem> {
@@ -220,6 +220,7 @@ class Shop {
       waitMs,
     );
     expect(this.writersMax).toBe(1);
+    expect(await machines.problems("VolumePoolNotMounted")).toEqual([]);
     for (const { state, node, directory } of await machines.json<VolumeListRow[]>("volume", "list"))
       if (["NewerFiles", "SetAside", "Unknown"].includes(state))
         await machines.cli("volume", "delete", `${node}/${directory}`, "--yes");
@@ -276,10 +277,7 @@ async function flipBit({ machines, shop }: FaultContext, machine: SystemdMachine
 
 /** Chooses the newer files of the database, and of the cache if that has a conflict too. */
 async function resolveConflicts({ machines, shop }: FaultContext): Promise<void> {
-  // A node that is too slow to lift its fence before it stops fails over instead, to the same newer files.
-  const isNoticed = async () =>
-    (await machines.problems("VolumeConflict", "VolumeFailedOver")).some(({ object }) => object.name === "db");
-  await eventually("agent status reports the database", isNoticed, waitMs, 1_000);
+  await machines.untilProblem("VolumeConflict", "db");
   const resolve = async () => {
     const conflicts = await machines.problems("VolumeConflict");
     for (const conflict of conflicts) {
@@ -436,7 +434,7 @@ const faults: Readonly<Record<string, { readonly mayLose: boolean; run(context: 
       const isReported = async () =>
         (await standby.run("agent", "status", "-o", "json")).stdout.includes("VolumePoolFull");
       await eventually("agent status reports the full pool", isReported, waitMs);
-      await machines.untilReplicationSays("free up space");
+      await machines.untilReplicationSays("the pool of replicated volumes");
       await sh(`rm ${pool}.filler ${pool}/filler; btrfs filesystem sync ${pool}`);
     },
   },

@@ -1,6 +1,6 @@
 /** The pool against the kernel's btrfs, in an image on a small ext4 disk. */
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
-import { statfsSync } from "node:fs";
+import { statfsSync, statSync } from "node:fs";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { unmountTree } from "#lib/linux/io.ts";
 import { mustRun } from "#scripts/run.ts";
@@ -9,6 +9,7 @@ import { testDirectory } from "#test/support/test-directory.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { VolumePool } from "../../storage/volume-pool.ts";
 import { createLinuxHost } from "../linux-host.ts";
+import { resizePool } from "./pool.ts";
 
 const gibibyte = 2 ** 30;
 const timeoutMs = 120_000;
@@ -58,6 +59,13 @@ describe.skipIf(cannotRun(noRoot, noBtrfs))("a pool", () => {
     },
     timeoutMs,
   );
+
+  test("leaves an image alone that was put in its place while it is mounted", async () => {
+    await sh("truncate -s 3G earlier.img; mv earlier.img pool.img");
+    const size = { sizeBytes: 4 * gibibyte, backedBytes: 2 * gibibyte };
+    await expect(resizePool(pool.paths, size)).rejects.toThrow("reboot");
+    expect(statSync(pool.paths.image)).toMatchObject({ size: 3 * gibibyte, blocks: 0 });
+  });
 
   test("counts the writes that btrfs has not committed", async () => {
     const spareBytes = pool.measureSpareBytes();

@@ -118,6 +118,9 @@ export async function openPool({ root, image }: PoolPaths, reserves: readonly Di
 /** A crash at any step leaves a file system that is no larger than its image. */
 export async function resizePool({ root, image }: PoolPaths, { sizeBytes, backedBytes }: PoolSize): Promise<void> {
   const device = await loopDeviceOf(root);
+  // Truncating another file to the size of this file system would destroy the one in it.
+  if (Number(await run("losetup", "--noheadings", "--output", "BACK-INO", device)) !== statSync(image).ino)
+    throw new Error("the image was replaced while it is mounted; reboot the node to use the new one");
   const fileSystemBytes = (): number => statfsSync(root).blocks * statfsSync(root).bsize;
   const resizeImage = async (bytes: number): Promise<void> => {
     truncateSync(image, bytes);
@@ -141,11 +144,13 @@ export async function resizePool({ root, image }: PoolPaths, { sizeBytes, backed
 
 async function shrinkFileSystem(root: string, bytes: number): Promise<void> {
   const shrink = () => run("btrfs", "filesystem", "resize", String(bytes), root);
-  await shrink().catch(async () => {
-    // Chunks that are mostly empty can leave no place for those that must move.
-    await run("btrfs", "balance", "start", "-dusage=50,limit=4", "-musage=50,limit=2", root);
-    await shrink();
-  });
+  // Chunks that are mostly empty can leave no place for those that must move.
+  const balance = () => run("btrfs", "balance", "start", "-dusage=50,limit=4", "-musage=50,limit=2", root);
+  await shrink()
+    .catch(() => balance().then(shrink))
+    .catch((cause: unknown) => {
+      throw new Error("btrfs could not shrink it; free up space on its disk", { cause });
+    });
 }
 
 /** After an error, btrfs refuses `mount -o remount,rw`. It forgets the error only when its last mount is gone. */
