@@ -162,17 +162,21 @@ describe("a volume that is over its claim", () => {
     await t.untilPhase("logs", "Failed");
   });
 
-  test("keeps running while something else takes the room, such as a backup's copy", async () => {
-    await using t = await startNode();
-    await t.deploy("db", "10Mi");
-    t.write("db", 400);
-    while (t.host.disk.roomBytes > 0) {
-      t.write("copy", 2);
-      t.write("db", 0.01);
-      await t.world.advance(10);
-    }
-    expect(await t.isRunning("db")).toBe(true);
-  });
+  test.each([400, 700, 740])(
+    "keeps its %d MiB while something else takes the room, such as a backup's copy",
+    async (size) => {
+      await using t = await startNode();
+      await t.deploy("db", "10Mi");
+      await t.keepWriting("db", 2, size);
+      await t.world.advance(500);
+      while (t.host.disk.roomBytes > 0) {
+        t.write("copy", 2);
+        t.write("db", 0.01);
+        await t.world.advance(10);
+      }
+      expect(await t.isRunning("db")).toBe(true);
+    },
+  );
 
   test.each(["there is room", "its claim is larger"])("gets no writer, even after a restart, until %s", async (end) => {
     await using t = await startNode();

@@ -171,24 +171,27 @@ export class VolumeSpace {
   }
 
   async #relieve(space: Space): Promise<void> {
+    const earlier = this.#readings.get(space);
     const reading = this.#read(space);
     const limitBytes = roomLimitOf(reading, reading.bytesPerMs);
     if (hasAmpleRoom(reading)) this.#relievedAt.delete(space);
     if (reading.roomBytes >= limitBytes) {
       this.#undecidedSinceMs.delete(space);
-      return this.#measureAhead(space, reading);
+      return this.#measureAhead(space, reading, earlier?.roomBytes ?? Infinity);
     }
     if (!this.#isWorse(space, reading)) return;
     if ((await this.#stopWriter(space)) === "none" && this.#hasDeletedFiles) this.#freeInBackground(space, limitBytes);
   }
 
-  /** Measures a volume again whenever a quarter of the room has gone. */
-  #measureAhead(space: Space, reading: Reading): void {
+  /** Measures a volume again whenever a quarter of the room has gone, and in a pause, after which another writer may begin. */
+  #measureAhead(space: Space, reading: Reading, lastRoomBytes: number): void {
     const { roomBytes, bytesPerMs } = reading;
     if (hasAmpleRoom(reading) && roomBytes > bytesPerMs * approachMs) return;
+    const isPaused = lastRoomBytes - roomBytes < roomFloorOf(reading) / 32;
+    const stepBytes = isPaused ? roomFloorOf(reading) / 4 : roomBytes / 3;
     for (const { path } of this.#writersIn(space)) {
       const earlierBytes = this.#meter.historyOf(path).at(-1)?.roomBytes[space] ?? Infinity;
-      if (Math.abs(earlierBytes - roomBytes) > roomBytes / 3) void this.#logFailure(this.#meter.measure(path));
+      if (Math.abs(earlierBytes - roomBytes) > stepBytes) void this.#logFailure(this.#meter.measure(path));
     }
   }
 
