@@ -33,6 +33,18 @@ describe.skipIf(cannotRun(noRoot, noBtrfs))("a volume", () => {
     expect(await host.hasChanged(pathOf("volume"), pathOf("snapshot"))).toBe(false);
     expect(await host.hasChanged(pathOf("imported"), pathOf("snapshot"))).toBe(true);
   });
+
+  test("has changed if btrfs has replayed synced writes after a crash", async () => {
+    const sh = (script: string) => mustRun(["sh", "-ec", script], { cwd: directory });
+    const hasChanged = () => host.hasChanged(join(directory, "pool/db"), join(directory, "pool/copy"));
+    await sh(`btrfs subvolume create pool/db; echo old > pool/db/rows; sync -f pool
+      btrfs subvolume snapshot pool/db pool/copy; btrfs property set -t subvol pool/copy ro true
+      umount pool; mount -o loop,noatime image pool; cat pool/db/rows; sync -f pool`);
+    expect(await hasChanged()).toBe(false);
+    await sh(`echo new >> pool/db/rows; sync pool/db/rows; cp image crashed
+      umount pool; mount -o loop,noatime crashed pool; grep new pool/db/rows; sync -f pool`);
+    expect(await hasChanged()).toBe(true);
+  });
 });
 
 describe.skipIf(cannotRun(noRoot, noBtrfs))("the receiver of an unchecked stream", () => {

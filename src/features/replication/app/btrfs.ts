@@ -1,5 +1,5 @@
 /** Runs btrfs-progs. The programs wait for the pool's transactions, so none of this work is done in the kubelet's thread. */
-import { realpathSync } from "node:fs";
+import { constants, realpathSync } from "node:fs";
 import { access, mkdir, realpath, rename } from "node:fs/promises";
 import { dirname } from "node:path/posix";
 import { kubeletPathOf } from "#api/kubelet/index.ts";
@@ -39,6 +39,8 @@ export function createReplicationHost(agentCommand: readonly string[]): Replicat
     hasBtrfs: () => poolBlocker() === undefined,
     async flush(path) {
       await run("sync", "--file-system", path);
+      // That succeeds on a file system which an error has made read-only, without committing its last writes.
+      await access(path, constants.W_OK);
     },
     hasChanged: async (subvolume, snapshot) =>
       !(await exists(snapshot)) || !(await exists(subvolume)) || !isCurrentSnapshot(snapshot, subvolume),

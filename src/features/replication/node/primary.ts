@@ -99,7 +99,8 @@ export class Primary {
         try {
           for (const directory of request.isFinal ? directories : [])
             if (await this.#kubelet.localVolumes.isInUse(directory)) return failed("a container still uses the volume");
-          const isIdle = latest.length === directories.length && !(await this.#hasChanged(name, latest));
+          const isIdle =
+            !request.isFinal && latest.length === directories.length && !(await this.#hasChanged(name, latest));
           return isIdle ? latest : await this.#snapshot(name, directories, next.generation, signal);
         } catch (error) {
           return failed(errorMessage(error));

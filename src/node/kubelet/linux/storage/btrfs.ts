@@ -45,7 +45,9 @@ export function isCurrentSnapshot(snapshotPath: string, subvolumePath: string): 
   const taken = subvolumeInfoOf(snapshotPath);
   const source = subvolumeInfoOf(subvolumePath);
   // All subvolumes of a file system share its transactions, so the transaction alone does not identify the files.
-  return taken.parentUuid === source.uuid && taken.changeTransaction === source.changeTransaction;
+  if (taken.parentUuid !== source.uuid) return false;
+  // Replaying the log after a crash changes the files, but not the subvolume's time of change.
+  return taken.changeTransaction === source.changeTransaction && source.generation <= taken.creationTransaction;
 }
 
 function subvolumeInfoOf(path: string) {
@@ -55,7 +57,9 @@ function subvolumeInfoOf(path: string) {
   return {
     uuid: info.toString("hex", 296, 312),
     parentUuid: info.toString("hex", 312, 328),
+    generation: info.readBigUInt64LE(280),
     changeTransaction: info.readBigUInt64LE(344),
+    creationTransaction: info.readBigUInt64LE(352),
   };
 }
 
