@@ -54,7 +54,11 @@ for (const old of releasedCommits.filter(({ format }) => format < 3)) {
       if (old.format === 2) {
         // Another new build has installed itself, and has then failed to convert the node.
         await machine.must("cp", oldBinary, "/var/lib/kubun/agent.previous");
-        await machine.must("sh", "-c", `(cat ${agentPath}; echo) > /usr/local/bin/agent`);
+        await machine.must(
+          "sh",
+          "-c",
+          `rm /usr/local/bin/agent; (cat ${agentPath}; echo) | install /dev/stdin /usr/local/bin/agent`,
+        );
       }
       await machine.must(agentPath, "install", "--no-check");
       await machine.must("cmp", agentPath, "/usr/local/bin/agent");

@@ -7,7 +7,7 @@ import { decodeStoredObject, encodeStoredObject, registryPrefix } from "#apiserv
 import { isUnreadable } from "#apiserver/encryption/index.ts";
 import type { World } from "#lib/base/index.ts";
 import { replaceFile } from "#lib/base/io.ts";
-import { planSnapshot, readSnapshotContents } from "#store/etcd/index.ts";
+import { planSnapshot, readSnapshotContents, withHash } from "#store/etcd/index.ts";
 import type { Compare, KeyValue, Op, Storage } from "#store/mvcc/index.ts";
 import { convertApplications, isOfApplication } from "./steps/applications.ts";
 import { convertCaDomains, isOfIngressCa } from "./steps/ca-domains.ts";
@@ -21,7 +21,7 @@ const secretsPrefix = `${registryPrefix}secrets/`;
 export async function keepDatastore(storage: Storage, path: string): Promise<void> {
   const contents = await readSnapshotContents(storage);
   if (contents.kvs.some(({ key }) => key === conversionKey)) return;
-  await replaceFile(path, planSnapshot({ ...contents, raftTerm: 1, raftIndex: 1 }).chunks());
+  await replaceFile(path, withHash(planSnapshot({ ...contents, raftTerm: 1, raftIndex: 1 }).chunks()));
 }
 
 /** An external etcd has no replica that `convertReplica` could have converted. */

@@ -63,13 +63,22 @@ export function checkCanInstall(): void {
   }
 }
 
+function readSavedSettings(): { readonly text: string; readonly settings: NodeSettings } | undefined {
+  if (!existsSync(installedFiles.config)) return undefined;
+  const text = convertSettings(readFileSync(installedFiles.config, "utf8"));
+  return { text, settings: readConfigFile(installedFiles.config, text) };
+}
+
+/** Unlike the plan's configuration, this has the token. The saved settings may still be those of format 1. */
+export function resolveGivenConfig(settings: NodeSettings): NodeConfig {
+  const usesSaved = settings["config"] === undefined && process.getuid?.() === 0;
+  return resolveConfig({ ...(usesSaved && readSavedSettings()?.settings), ...settings });
+}
+
 /** Plans the installation without changing anything. Throws ConfigError if it is not possible. */
 export async function planInstallation(request: InstallRequest): Promise<InstallationPlan> {
   checkCanInstall();
-  const savedText = existsSync(installedFiles.config)
-    ? convertSettings(readFileSync(installedFiles.config, "utf8"))
-    : undefined;
-  const saved = savedText === undefined ? undefined : readConfigFile(installedFiles.config, savedText);
+  const { text: savedText, settings: saved } = readSavedSettings() ?? {};
   const settings = mergeSettings(saved ?? {}, request.settings);
   const config = resolveConfig(settings);
   const paths = dataPaths(config.dataDirectory);

@@ -15,7 +15,7 @@ import {
   planClusterSnapshot,
   writeFileDurably,
 } from "#store/cluster-snapshot/index.ts";
-import { createSha256 } from "#store/etcd/index.ts";
+import { withHash } from "#store/etcd/index.ts";
 import type { SavedSnapshot } from "../../admin-socket/methods.ts";
 import { readNodeFile } from "../../config/data-directory/node-file.ts";
 import type { DataPaths } from "../../config/data-directory/paths.ts";
@@ -117,13 +117,4 @@ function filesOf(paths: DataPaths): ReadonlyMap<string, Uint8Array> {
 
   const files = new Map(Array.from(pki, ([name, text]) => [`pki/${name}`, Buffer.from(text)]));
   return files.set("node.json", Buffer.from(JSON.stringify(node, undefined, 2)));
-}
-
-function* withHash(chunks: Iterable<Uint8Array>): Generator<Uint8Array> {
-  const hash = createSha256();
-  for (const chunk of chunks) {
-    hash.update(chunk);
-    yield chunk;
-  }
-  yield hash.digest();
 }

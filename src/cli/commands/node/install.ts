@@ -6,7 +6,6 @@ import {
   type NodeConfig,
   type NodeSettings,
   readNodeFile,
-  resolveConfig,
 } from "#app/index.ts";
 import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { isOnPath } from "../../output/text.ts";
@@ -59,8 +58,8 @@ export async function installNode(
   composition: NodeComposition,
   { settings, peer, binDirectory, isMachineFit }: InstallRequest,
 ): Promise<number> {
-  const token = readJoinToken(await resolveConfig(settings));
   const installer = await loadInstallModule();
+  const token = readJoinToken(installer.resolveGivenConfig(settings));
   const installation = await installer.planInstallation({ settings, peer, token, binDirectory, warn: io.error });
   const { config, binary, joining } = installation;
   await composition.checkConfig(config);

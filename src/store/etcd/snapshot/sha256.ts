@@ -11,3 +11,13 @@ export function createSha256(): Sha256 {
     digest: () => new Uint8Array(hasher.digest()),
   };
 }
+
+/** Appends the hash with which a snapshot file ends. */
+export function* withHash(chunks: Iterable<Uint8Array>): Generator<Uint8Array> {
+  const hash = createSha256();
+  for (const chunk of chunks) {
+    hash.update(chunk);
+    yield chunk;
+  }
+  yield hash.digest();
+}
