@@ -103,6 +103,11 @@ test
     await untilCopied(agent);
     expect((await untilProtected()).replication!.standby).toBe(mirrored.replication!.standby!);
     await machines.find(({ name }) => name === mirrored.node)!.cutPower();
+    await until("the volume fails over", async () => {
+      const row = await rowOf("mirrored");
+      if (row.node === mirrored.node) throw new Error(JSON.stringify(row));
+      return row;
+    });
     await untilRows("mirrored", "first\nsecond\n");
   },
   15 * 60_000,
