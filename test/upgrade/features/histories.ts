@@ -25,7 +25,9 @@ export const objectHistory = defineFeature({
   },
   async check(site, revisions) {
     for (const [color, revision] of Object.entries(revisions)) expect(await colorAt(site, revision)).toBe(color);
-    expect(await site.agent("history list configmap/theme")).toMatch(/deleted\n.*data\.color\n.*created/);
+    // The first version counts as the creation only if a busy server has recorded it within two seconds.
+    const changes = /deleted\n.*data\.color\n.*(created|oldest version)/;
+    expect(await site.agent("history list configmap/theme")).toMatch(changes);
   },
 });
 
