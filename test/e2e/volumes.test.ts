@@ -176,6 +176,7 @@ describe.skipIf(cannotRun(skipReason))("volumes", () => {
 
     await apply(claim("data", { resources: { requests: { storage: "20Mi" } } }));
     await cluster.must(["wait", "--for=jsonpath={.status.capacity.storage}=20Mi", "pvc/data"]);
+    await cluster.must(["annotate", "namespace", "kube-system", "kubun.dev/deletion-retention=off"]);
     await cluster.must([
       "delete",
       "volumesnapshot/early",
