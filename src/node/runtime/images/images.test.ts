@@ -31,7 +31,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
   test("a pull verifies the image, unpacks owners and links, and records the process configuration", async () => {
     const tar = tarOf(
       `mkdir -p bin srv; printf app > bin/app; chown 12:34 bin/app; chmod 4751 bin/app; ln bin/app srv/hard; ln -s ../bin/app srv/soft;
-       mkfifo srv/pipe; mkdir -m 1777 tmp; touch -d @1000000000 bin/app; setfattr -n user.note -v hello bin/app 2>/dev/null || true`,
+       mkfifo srv/pipe; mkdir -m 1777 tmp; touch -d @1000000000 bin/app`,
     );
     const image = buildImage([tar]);
     const { content, manifest } = serveImage(image);
