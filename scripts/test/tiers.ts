@@ -98,7 +98,7 @@ export const tierRules: readonly Row[] = [
   ["test/e2e/volume-space", "full", "binary", "btrfs"],
   ["test/e2e/disks", "full", "binary", "restic", "bindfs"],
   ["test/e2e/store-failure", "full", "binary", "restic"],
-  ["test/upgrade/mixed-nodes", "full", "binary", "released commits", "etcd"],
+  ["test/upgrade/mixed-nodes", "full", "binary", "released commits", "etcd", "etcdctl"],
   ["test/upgrade/unreleased", "full", "binary", "unreleased commits", "fast restic", "applications", "skopeo"],
   ["test/upgrade/*", "full", "binary", "released commits", "fast restic", "applications", "skopeo"],
   ["test/e2e/traefik", "full", "binary", "traefik", "curl", "iproute2"],

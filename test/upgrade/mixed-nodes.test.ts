@@ -146,7 +146,7 @@ describe.skipIf(cannotRun(skipReason, noTool("etcd")))("a cluster of format 1", 
     await untilHealthy(m1);
 
     await using former = await EtcdProcess.start({ binary, dataDirectory });
-    const get = [join(dirname(binary), "etcdctl"), "--endpoints", former.endpoint, "get", "--prefix"];
+    const get = [cachedTool("etcdctl")!, "--endpoints", former.endpoint, "get", "--prefix"];
     expect(await mustRun([...get, "/registry/services/"])).toContain("kubun.dev/ready-first");
   });
 
