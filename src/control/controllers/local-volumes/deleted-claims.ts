@@ -50,6 +50,8 @@ const permissions: readonly PolicyRule[] = [
 const byKept = "kept directory";
 const byDirectory = "directory";
 const byNode = "node";
+/** Each write causes another attempt, whose error may differ again. */
+const errorIntervalMs = 5_000;
 
 export const deletedClaimController = defineController({
   name: "deleted-claim-controller",
@@ -62,6 +64,7 @@ export const deletedClaimController = defineController({
     const keysOf = (location: string) => records.byIndex(byDirectory, location).map(keyOf);
     const leftMsUntil = createExpiryTimer(world.clock);
     const isReady = (location: string) => isNodeReady(nodes.get(nodeNameIn(location)));
+    const errorWrittenMs = new Map<string, number>();
 
     async function narrow(record: DeletedClaim, directories: readonly string[]): Promise<void> {
       await ignoreConflictOrNotFound(
@@ -101,7 +104,11 @@ export const deletedClaimController = defineController({
         await writeAll(now, (location) => remove({ world, client }, location, needsMark(location)));
       } catch (error) {
         const status = { ...record.status, error: shortLine(errorMessage(error), 500) };
-        if (record.status?.error === undefined) await writeStatus(client, deletedClaims, record, status);
+        const nowMs = world.clock.monotonicMs();
+        if (nowMs - (errorWrittenMs.get(metadata.name) ?? -Infinity) >= errorIntervalMs) {
+          errorWrittenMs.set(metadata.name, nowMs);
+          await writeStatus(client, deletedClaims, record, status);
+        }
         throw error;
       }
       if (later.length === 0 && metadata.finalizers)
@@ -125,6 +132,7 @@ export const deletedClaimController = defineController({
         }),
         watchReadiness(nodes, (name) => records.byIndex(byNode, name).map(keyOf)),
       ],
+      memories: [{ forget: (name) => void errorWrittenMs.delete(name) }],
       async reconcile(record, name) {
         const { metadata, spec } = record;
         await evictSurplus();
