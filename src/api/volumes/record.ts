@@ -34,7 +34,7 @@ export type VolumeHolder =
 
 export interface FormerCopy {
   readonly location: string;
-  /** Nobody could see the files when they were replaced, so they may have writes that exist nowhere else. */
+  /** The files were unreachable or missing when they were replaced, so they may have writes that exist nowhere else. */
   readonly mayBeNewer: boolean;
   /**
    * - `idle-failover`: no pod used the volume at the time.

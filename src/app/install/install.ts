@@ -69,7 +69,7 @@ function readSavedSettings(): { readonly text: string; readonly settings: NodeSe
   return { text, settings: readConfigFile(installedFiles.config, text) };
 }
 
-/** Unlike the plan's configuration, this has the token. The saved settings may still be those of format 1. */
+/** Resolves the flags over the converted saved settings. Unlike the plan's configuration, the result includes the join token. */
 export function resolveGivenConfig(settings: NodeSettings): NodeConfig {
   const usesSaved = settings["config"] === undefined && process.getuid?.() === 0;
   return resolveConfig({ ...(usesSaved && readSavedSettings()?.settings), ...settings });

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { createFakeWorld, mulberry32 } from "#lib/base/fake-world.ts";
 import { formatVersions } from "#lib/base/index.ts";
 import { PackedFormat } from "#lib/pack/index.ts";
-import { createSha256, planSnapshot, type RandomAccessFile } from "#store/etcd/index.ts";
+import { planSnapshot, type RandomAccessFile, withHash } from "#store/etcd/index.ts";
 import { Replica, Store } from "#store/mvcc/index.ts";
 import {
   SnapshotError,
@@ -29,14 +29,10 @@ const put = (to: Replica, key: string, value: Uint8Array, lease?: number) =>
 
 async function saved(from: Replica, files: ReadonlyMap<string, Uint8Array> = new Map()): Promise<Uint8Array> {
   const { file } = await planClusterSnapshot({ storage: from, info, files });
-  return withHash([...file.chunks()]);
+  return fileOf([...file.chunks()]);
 }
 
-function withHash(parts: readonly Uint8Array[]): Uint8Array {
-  const hash = createSha256();
-  for (const part of parts) hash.update(part);
-  return new Uint8Array(Buffer.concat([...parts, hash.digest()]));
-}
+const fileOf = (parts: readonly Uint8Array[]): Uint8Array => new Uint8Array(Buffer.concat([...withHash(parts)]));
 
 function access(file: Uint8Array): RandomAccessFile {
   return {
@@ -74,7 +70,7 @@ describe("a backup", () => {
     const contents = { revision: 7, raftTerm: 1, raftIndex: 1, kvs: [], leases: [] };
     const head = new PackedFormat("kubun backup", 2).pack({ info: { ...info, revision: 7, keys: 0 }, files: [] });
     const extra = { bucket: "kubun", items: new Map([["head", head]]) };
-    const file = withHash([...planSnapshot({ ...contents, extra }).chunks()]);
+    const file = fileOf([...planSnapshot({ ...contents, extra }).chunks()]);
     await expect(readClusterSnapshot(access(file))).rejects.toThrow(
       "this kubun backup has version 2; this binary reads",
     );
@@ -108,9 +104,7 @@ describe("a backup", () => {
     for (let round = 0; round < 300; round++) {
       const forged = whole.slice();
       for (let i = 0; i < 3; i++) forged[Math.floor(random() * forged.length)] = Math.floor(random() * 256);
-      const hash = createSha256();
-      hash.update(forged);
-      const file = new Uint8Array(Buffer.concat([forged, hash.digest()]));
+      const file = fileOf([forged]);
       await readClusterSnapshot(access(file)).catch((error: Error) => {
         expect(error.message).not.toContain("read behind the end");
         refusals++;

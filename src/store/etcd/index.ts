@@ -1,7 +1,7 @@
 export { BoltError } from "./snapshot/bolt-reader.ts";
 export type { RandomAccessFile } from "./snapshot/bolt-reader.ts";
 export type { BoltFile } from "./snapshot/bolt-writer.ts";
-export { createSha256, withHash } from "./snapshot/sha256.ts";
+export { withHash } from "./snapshot/sha256.ts";
 export { planSnapshot, readSnapshotContents } from "./snapshot/snapshot-writer.ts";
 export { readSnapshotFile } from "./snapshot/snapshot-reader.ts";
 export { serveEtcd } from "./server/serve.ts";

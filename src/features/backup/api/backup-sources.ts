@@ -4,6 +4,7 @@
  * this list, so they cannot disagree.
  */
 import {
+  isBeingReclaimed,
   containersOf,
   type Draft,
   fnv1a32,
@@ -171,7 +172,7 @@ function* volumeSources({ volumes, claims, pods, rules, nodeNames }: BackupSourc
     const decision = claim?.metadata.labels?.[excludeFromBackupLabel] === "true" ? "Excluded" : decided.get(id);
     const common = { id, name: metadata.name, volume };
     if (isLocalVolume(volume)) {
-      const isDoomed = status?.phase === "Released" && spec.persistentVolumeReclaimPolicy === "Delete";
+      const isDoomed = isBeingReclaimed(volume);
       if (isDoomed) continue;
       yield {
         ...common,
