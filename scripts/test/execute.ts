@@ -42,6 +42,7 @@ const searchPath = `${resolve("node_modules/.bin")}:${process.env.PATH}:${comman
 
 /** Only guards against hangs. */
 const jobMsMax = 3_600_000;
+const longJobMsMax = 4 * jobMsMax;
 
 /**
  * Most code in a test process runs too briefly to repay JavaScriptCore's optimizing compilers. Starting them later saves
@@ -114,7 +115,12 @@ async function runTests(
       ...files.map((file) => `./${file}`),
     ];
     const env = usesBinary(environment) ? endToEndEnv(files) : delayedJitEnv;
-    const { exitCode, output, cpuSeconds } = await spawn(command, { ...env, TEST_CPU_REPORT: cpuReport }, options);
+    const timeout = files.some((file) => testFileConfigOf(file).tier === "long") ? longJobMsMax : jobMsMax;
+    const { exitCode, output, cpuSeconds } = await spawn(
+      command,
+      { ...env, TEST_CPU_REPORT: cpuReport },
+      { ...options, timeout },
+    );
     const report = (await reportFile.exists()) ? await reportFile.text() : undefined;
     const outcome = readTestRun({ name, files, exitCode, output, report });
     return { outcome, output, cpuSeconds, cpuSecondsByFile: files.length > 1 ? readCpuTimes(cpuReport) : undefined };
@@ -142,14 +148,14 @@ function prefixOf(environment: TestEnvironment): readonly string[] {
 async function spawn(
   command: readonly string[],
   env: Readonly<Record<string, string>>,
-  { isVerbose, signal }: ExecuteJobOptions,
+  { isVerbose, signal, timeout = jobMsMax }: ExecuteJobOptions & { readonly timeout?: number },
 ) {
   const child = Bun.spawn([...command], {
     stdin: "ignore",
     stdout: "pipe",
     stderr: "pipe",
     env: { ...process.env, PATH: searchPath, TEST_COMMANDS: commandDirectory, FORCE_COLOR: "0", ...env },
-    timeout: jobMsMax,
+    timeout,
     killSignal: "SIGKILL",
     signal,
   });
