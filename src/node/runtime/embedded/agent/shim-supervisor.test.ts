@@ -30,6 +30,7 @@ import type { Runtime } from "../../index.ts";
 import {
   type ContainerState,
   containerStatePath,
+  controlSocketPath,
   monitorRecordPath,
   type RuntimePaths,
   pauseRecordPath,
@@ -145,14 +146,15 @@ describe("when the shim is killed", () => {
 
   check("at an arbitrary time, pods still start and stop without leaks", async ({ runtime, sandbox, run }) => {
     let isDone = false;
+    const podCounts = [0, 0, 0, 0];
     const live = async (index: number) => {
       const { id } = await sandbox({ hostUsers: index % 2 === 0, shareProcessNamespace: index % 3 === 0 });
       const { containerId } = await run({ command: ["sh", "-c", "exit 5"] }, id);
       expect([5, 255]).toContain((await untilExited(runtime, containerId)).exitCode);
       await runtime.removeSandbox(id);
     };
-    const lives = Array.from({ length: 4 }, async (_, index) => {
-      while (!isDone) await live((index += 5));
+    const lives = podCounts.map(async (_, index) => {
+      for (; !isDone; podCounts[index]!++) await live(index + 5 * (podCounts[index]! + 1));
     });
     // Each shim survives one more change than the previous one, so that the kills hit different steps.
     for (let changes = 1; changes <= 10; changes++) {
@@ -162,6 +164,10 @@ describe("when the shim is killed", () => {
       });
       await Promise.race([until(() => seen >= changes), ...lives]);
       unsubscribe();
+      // A request gives up on shims that keep exiting, so none may see more than two kills.
+      if (changes % 2 === 1) continue;
+      const before = [...podCounts];
+      await Promise.race([until(() => podCounts.every((count, index) => count > before[index]!)), ...lives]);
     }
     isDone = true;
     await Promise.all(lives);
@@ -344,4 +350,18 @@ test("a shim that exits before it is recorded leaves no record without a PID", a
     return child;
   }) as typeof spawn);
   await expect(supervisor.call({ type: "ping" })).rejects.toThrow("the shim keeps exiting");
+});
+
+test("a request is sent to five shims, even if each takes a while to exit", async () => {
+  const directory = testDirectory();
+  const own = { directory, runDirectory: directory };
+  const script = `
+    const server = Bun.listen({ unix: ${JSON.stringify(controlSocketPath(own))}, socket: { data() {
+      console.error("dropped");
+      server.stop(true);
+      setTimeout(process.exit, 100);
+    } } });`;
+  const supervisor = new ShimSupervisor(own, [process.execPath, "-e", script]);
+  await expect(supervisor.call({ type: "ping" })).rejects.toThrow("the shim keeps exiting");
+  expect(readFileSync(shimLogPath(own), "utf8")).toBe("dropped\n".repeat(5));
 });

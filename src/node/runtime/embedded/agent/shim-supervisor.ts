@@ -98,12 +98,15 @@ export class ShimSupervisor {
 
   /** Returns undefined if the shim exits before it starts listening. */
   async #connect({ triesScope }: { readonly triesScope: boolean }): Promise<ShimConnection | undefined> {
-    let shim: ProcessIdentity | undefined = this.#liveShim();
-    if (shim === undefined) {
-      const needsScope = await needsShimScope();
-      // Another request may have started a shim in the meantime.
-      shim = this.#liveShim() ?? this.#spawn({ needsScope, triesScope });
-    }
+    // The shim that has dropped the previous attempt may still be exiting, which must not use up this one.
+    const connection = await this.#connectTo(this.#liveShim());
+    if (connection) return connection;
+    const needsScope = await needsShimScope();
+    // Another request may have started a shim in the meantime.
+    return this.#connectTo(this.#liveShim() ?? this.#spawn({ needsScope, triesScope }));
+  }
+
+  async #connectTo(shim: ProcessIdentity | undefined): Promise<ShimConnection | undefined> {
     for (let polls = 0; isProcessAlive(shim); polls++) {
       const connection = await connectShim(controlSocketPath(this.#paths)).catch(() => undefined);
       if (connection) return connection;
