@@ -96,6 +96,20 @@ describe.skipIf(cannotRun(skipReason, noBtrfs)).each([
   }
 
   test(
+    "a writer whose file is deleted, as a rotated log can be, is stopped too",
+    async () => {
+      await deploy("rotated", "10Mi");
+      await expect(exec("rotated", "exec > /data/log; rm /data/log; dd if=/dev/zero bs=1M")).rejects.toThrow();
+      const events = () => cluster.must(["get", "events", "-A"]);
+      await eventually("the writer is named", async () => /VolumeOverClaim.*data-rotated-0 asks/.test(await events()));
+      expect(await events()).not.toContain("NodeHasDiskPressure");
+      await untilWrites("db");
+      await untilWrites("rotated");
+    },
+    timeoutMs,
+  );
+
+  test(
     "a runaway writer is stopped before it harms another pod, and starts again with a larger claim",
     async () => {
       await deploy("logs", "10Mi");

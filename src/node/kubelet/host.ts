@@ -87,6 +87,8 @@ export interface DeletedFileQuery {
   readonly pauseMs: number;
   /** Adds the files in persistent volumes on the node's disk. No limit covers them, but an eviction frees them. */
   readonly includesVolumes?: boolean | undefined;
+  /** Selects only the files in the local volume that has this directory name. */
+  readonly localDirectory?: string;
 }
 
 export interface DeletedFile {

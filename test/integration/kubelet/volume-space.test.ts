@@ -126,6 +126,18 @@ describe("a volume that is over its claim", () => {
     },
   );
 
+  test.each(["logs", "replicated.logs"])(
+    "(%s) is stopped and named after taking all room in one call",
+    async (logs) => {
+      await using t = await startNode();
+      await t.deploy(logs, "10Mi");
+      await t.world.advance(60_000);
+      t.write(logs, 1000);
+      await t.world.advance(6_000);
+      expect([await t.isRunning(logs), t.overClaim().length]).toEqual([false, 1]);
+    },
+  );
+
   test("is stopped only if it is the furthest over among those that grow", async () => {
     await using t = await startNode();
     for (const name of ["idle", "slightly", "far"]) await t.deploy(name, "10Mi");

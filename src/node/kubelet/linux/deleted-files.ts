@@ -19,15 +19,15 @@ const searchMsMax = 5_000;
 export async function findDeletedFiles(
   kubeletDir: string,
   podUid: string,
-  { pauseMs, includesVolumes = false }: DeletedFileQuery,
+  query: DeletedFileQuery,
 ): Promise<readonly DeletedFile[]> {
   const files = new Map<string, DeletedFile>();
   let pauseAtMs = performance.now() + sliceMs;
   const endAtMs = performance.now() + searchMsMax;
-  for (const _ of search(kubeletDir, podUid, includesVolumes, files)) {
+  for (const _ of search(kubeletDir, podUid, query, files)) {
     if (performance.now() < pauseAtMs) continue;
     if (performance.now() >= endAtMs) break;
-    await Bun.sleep(pauseMs);
+    await Bun.sleep(query.pauseMs);
     pauseAtMs = performance.now() + sliceMs;
   }
   return [...files.values()];
@@ -37,13 +37,20 @@ export async function findDeletedFiles(
 function* search(
   kubeletDir: string,
   podUid: string,
-  includesVolumes: boolean,
+  { includesVolumes, localDirectory }: DeletedFileQuery,
   files: Map<string, DeletedFile>,
 ): Generator<void> {
   const emptyDirs = `/${podUid}/${volumePathOf({ name: "", emptyDir: {} })}`;
   for (const [cgroup, all] of rotated([...threadsOfPod(podUid)])) {
     // Every runtime names a container's cgroup, and the directories of its image's volumes, after the container's ID.
     const containerId = /[0-9a-f]{64}/.exec(cgroup)?.[0];
+    const isSelected = (fd: number, mount: MountEntry | undefined): boolean => {
+      if (localDirectory !== undefined) return mount?.root.split("/").includes(localDirectory) ?? false;
+      const isEphemeral = mount
+        ? mount.point === "/" || mount.root.includes(`/${podUid}/volumes/`) || mount.root.includes(`/${containerId}/`)
+        : isOnNodeDisk(fd, kubeletDir);
+      return isEphemeral || (includesVolumes === true && isOnNodeDisk(fd, kubeletDir));
+    };
     const threads = rotated(all);
     for (const [index, thread] of threads.entries()) {
       let mounts: readonly MountEntry[] | undefined;
@@ -53,10 +60,7 @@ function* search(
         const fd = stack.adopt(openSync(path, O.PATH), closeSync);
         const mountId = mountIdOf(fd);
         const mount = readMounts().find(({ id }) => id === mountId);
-        const isEphemeral = mount
-          ? mount.point === "/" || mount.root.includes(`/${podUid}/volumes/`) || mount.root.includes(`/${containerId}/`)
-          : isOnNodeDisk(fd, kubeletDir);
-        if (!isEphemeral && !(includesVolumes && isOnNodeDisk(fd, kubeletDir))) return;
+        if (!isSelected(fd, mount)) return;
         const info = fstatSync(fd);
         if (info.nlink > 0) return;
         files.set(`${info.dev}:${info.ino}`, { containerId, mountRoot: mount?.root, bytes: info.blocks * 512 });

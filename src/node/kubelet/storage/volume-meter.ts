@@ -1,11 +1,14 @@
 /** Remembers how large the volumes were as the room shrank, which tells a writer from a volume that is merely large. */
+import { basename } from "node:path/posix";
 import type { World } from "#lib/base/index.ts";
 import type { KubeletHost } from "../host.ts";
 import type { Measurement, Space } from "./oversized-volumes.ts";
+import type { LocalVolumeWriter } from "./pod-storage.ts";
 
 export interface VolumeMeterOptions {
   readonly world: World;
   readonly host: KubeletHost;
+  readonly writers: () => readonly LocalVolumeWriter[];
   readonly readRoom: () => Readonly<Record<Space, number>>;
 }
 
@@ -29,20 +32,26 @@ export class VolumeMeter {
   /** Joins a walk that is in progress. Only a tree that is too deep is its owner's doing, and counts as infinite. */
   measure(path: string): Promise<number> {
     return this.#walks.getOrInsertComputed(path, async () => {
-      const usedBytes = await this.#options.host.diskUsage(path, { pauseMs: 0 }).then(
+      const listedBytes = await this.#options.host.diskUsage(path, { pauseMs: 0 }).then(
         ({ bytes }) => bytes,
         (error: unknown) => (error instanceof RangeError ? Infinity : 0),
       );
-      this.#walks.delete(path);
-      this.record(path, usedBytes);
-      return usedBytes;
+      return this.record(path, listedBytes, { pauseMs: 0 }).finally(() => this.#walks.delete(path));
     });
   }
 
-  record(path: string, usedBytes: number): void {
-    const { world, readRoom } = this.#options;
+  /** Adds the deleted files that the volume's writers still hold, and returns the sum. */
+  async record(path: string, listedBytes: number, { pauseMs } = { pauseMs: 10 }): Promise<number> {
+    const { world, host, writers, readRoom } = this.#options;
+    const podUids = new Set(writers().flatMap((each) => (each.path === path ? each.pod.metadata.uid : [])));
+    let usedBytes = listedBytes;
+    for (const uid of podUids) {
+      const deleted = await host.deletedFileUsage(uid, { pauseMs, localDirectory: basename(path) });
+      for (const { bytes } of deleted) usedBytes += bytes;
+    }
     const measurement = { usedBytes, atMs: world.clock.monotonicMs(), roomBytes: readRoom() };
     this.#histories.set(path, [...this.historyOf(path), measurement].slice(-measurementsMax));
+    return usedBytes;
   }
 
   keepOnly(paths: ReadonlySet<string>): void {

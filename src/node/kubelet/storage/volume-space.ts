@@ -300,7 +300,7 @@ export class VolumeSpace {
   }
 
   async #sample(path: string, usage: LocalVolumeWriter["usage"]): Promise<void> {
-    this.#meter.record(path, (await usage())?.usedBytes ?? 0);
+    await this.#meter.record(path, (await usage())?.usedBytes ?? 0);
   }
 
   /** A pod without a controller is not replaced, so no admission would notice that its claim has changed. */
