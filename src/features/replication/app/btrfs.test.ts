@@ -45,6 +45,15 @@ describe.skipIf(cannotRun(noRoot, noBtrfs))("a volume", () => {
       umount pool; mount -o loop,noatime crashed pool; grep new pool/db/rows; sync -f pool`);
     expect(await hasChanged()).toBe(true);
   });
+
+  test("cannot be flushed once an error has made its pool read-only", async () => {
+    const own = join(directory, "failing");
+    fs.mkdirSync(own);
+    await mountPool(own);
+    await host.flush(join(own, "pool"));
+    await mustRun(["sh", "-c", "chattr +i image; touch pool/lost; sync -f pool; chattr -i image"], { cwd: own });
+    await expect(host.flush(join(own, "pool"))).rejects.toThrow(/read-only/i);
+  });
 });
 
 describe.skipIf(cannotRun(noRoot, noBtrfs))("the receiver of an unchecked stream", () => {

@@ -1,0 +1,37 @@
+/** Which claims `agent volume restore --standby` fails over. */
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { resourceReferences as resources } from "#api/client/index.ts";
+import { isNodeReady, localVolumeNodeOf } from "#api/index.ts";
+import { claimOf, podOf, startSite } from "./harness.ts";
+
+setDefaultTimeout(120_000);
+
+test.each([
+  ["ready", ["db", "wal"]],
+  ["lost", ["db", "other", "wal"]],
+])("from a node that is %s, it takes %p", async (state, expected) => {
+  await using site = await startSite({ workers: 2 });
+  const { cluster, client } = site;
+  await site.must("label node m2 kubun.dev/keep-pods=true");
+  await site.must("cordon m3");
+  const pod = podOf("db");
+  const volumes = [...pod.spec.volumes, { name: "wal", persistentVolumeClaim: { claimName: "wal" } }];
+  const volumeMounts = ["data", "wal"].map((name) => ({ name, mountPath: `/${name}` }));
+  const spec = { ...pod.spec, volumes, containers: [{ ...pod.spec.containers[0], volumeMounts }] };
+  const objects = [claimOf("db", "replicated"), claimOf("wal", "replicated"), { ...pod, spec }];
+  await site.until(() => cluster.apply(objects, { namespace: "shop" }));
+  (await site.container("shop/db")).writeFile("/data/rows", "1,2,3");
+  await site.fill("shop", claimOf("other", "replicated"), "4");
+  await site.must("uncordon m3");
+  await cluster.clock.advance("1m");
+  if (state === "lost") {
+    cluster.node("m2").kill();
+    await site.until(async () => !isNodeReady(await client.get(resources.nodes, { name: "m2" })));
+  }
+
+  const output = await site.must("volume restore db -n shop --standby --force --yes -o json");
+  const moved = (await site.volumes()).filter((each) => localVolumeNodeOf(each) === "m3");
+  expect(moved.map((each) => each.spec.claimRef!.name).toSorted()).toEqual(expected);
+  expect(JSON.parse(output).claims.toSorted()).toEqual(expected);
+  expect(site.hasOnDisk("1,2,3", "m3")).toBe(true);
+});
