@@ -428,6 +428,14 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   VolumeUnprotected: replicated({ phase: "Unprotected", message: "no other ready node has btrfs" }),
   StandbyBehind: replicated({ phase: "Behind", standby: "m2", copyTime: "2026-01-01T20:36:00Z" }),
   FailoverManual: replicated({ phase: "Current", standby: "m2", message: "the cluster has fewer than three nodes" }),
+  DeletedVolumeAwaitsStandby: {
+    ...replicated({ phase: "Waiting", standby: "m2" }),
+    persistentVolumes: replicated({}).persistentVolumes.map(({ metadata, spec }) => ({
+      metadata,
+      spec: { ...spec, persistentVolumeReclaimPolicy: "Delete" },
+      status: { phase: "Released", lastPhaseTransitionTime: old },
+    })),
+  },
   StandbyCopyNotSetAside: {
     ...replicated({ phase: "Unprotected", uncheckedStandbys: ["m2"], message: "the node does not respond" }),
     persistentVolumes: [

@@ -1,8 +1,10 @@
 /** Replicated volumes on nodes that respond, but whose disks are old, damaged, read-only or too full. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { parseLocation, volumeRecordOf } from "#api/index.ts";
 import { callKubelet } from "#api/kubelet/index.ts";
-import { primaryRoutes, volumeReplications } from "#features/replication/api/index.ts";
+import { replicationGroupOf, setsOf } from "#features/replication/api/group.ts";
+import { primaryRoutes, standbyRoutes, volumeReplications } from "#features/replication/api/index.ts";
+import { Primary } from "#features/replication/node/primary.ts";
 import { resources } from "#lab/library/index.ts";
 import { ReplicatedCluster } from "./replicated-cluster.ts";
 import { hugeContent } from "./replication-host.ts";
@@ -95,6 +97,56 @@ describe("a primary that has gone back in time", () => {
       expect((await untilConflict(world)).former.map(({ location }) => location.split("/")[0])).toEqual([standby]);
     },
   );
+
+  test("is found out if its lineage could not be read when its standby was to be replaced", async () => {
+    await using world = await ReplicatedCluster.start(["db"]);
+    const { cluster, primary, standby } = world;
+    await rewind(world);
+    cluster.node(standby).kill();
+    {
+      using _ = spyOn(Primary.prototype, "state").mockRejectedValue(new Error("the disk is busy"));
+      cluster.node(primary).start();
+      await cluster.clock.advance("5m");
+    }
+    await world.untilProtected("db");
+    cluster.node(standby).start();
+    expect((await untilConflict(world)).former.map(({ location }) => location.split("/")[0])).toEqual([standby]);
+  });
+
+  test("is found out if its volume has left and it is down itself when its standby returns", async () => {
+    await using world = await ReplicatedCluster.start(["db"]);
+    const { cluster, primary, standby } = world;
+    await rewind(world);
+    cluster.node(standby).kill();
+    cluster.node(primary).start();
+    await cluster.clock.advance("1m");
+    {
+      using _ = spyOn(Primary.prototype, "state").mockRejectedValue(new Error("the disk is busy"));
+      await world.moveElsewhere("db");
+      cluster.node(primary).kill();
+    }
+    cluster.node(standby).start();
+    await cluster.clock.advance("5m");
+    cluster.node(primary).start();
+    expect((await untilConflict(world)).former.map(({ location }) => location.split("/")[0])).toEqual([standby]);
+  });
+
+  test.each([true, false])("is judged rightly after a failover to a new standby (rewound: %p)", async (isRewound) => {
+    await using world = await ReplicatedCluster.start(["db"]);
+    const { cluster, primary, standby } = world;
+    if (isRewound) await rewind(world);
+    cluster.node(standby).kill();
+    if (isRewound) cluster.node(primary).start();
+    await cluster.clock.advance("5m");
+    cluster.node(primary).kill();
+    await world.until(() => world.app("db").running);
+    cluster.node(standby).start();
+    await cluster.clock.advance("5m");
+    const { holder, former } = volumeRecordOf(await world.volumeOf("db"));
+    expect<unknown>([holder?.kind, former.map(({ location }) => location.split("/")[0])]).toEqual(
+      isRewound ? ["conflict", [primary, standby]] : [undefined, [primary]],
+    );
+  });
 
   test("is not suspected if a volume has left while its standby was down", async () => {
     await using world = await ReplicatedCluster.start(["db"]);
@@ -280,6 +332,38 @@ describe("one volume's trouble", () => {
     expect(await codesOf(world)).toEqual(["StandbyBehind logs"]);
     await expectOnlyDbFailsOver(world);
   });
+});
+
+test("a copy that takes two seconds to send is still at most ten seconds old", async () => {
+  await using world = await ReplicatedCluster.start(["db"], { transferMs: () => 2_000 });
+  const { cluster, primary, standby } = world;
+  await cluster.clock.advance("30s");
+  const caller = { world: world.kubelets.get(standby)!.world, client: cluster.client };
+  const ages = [];
+  for (let step = 0; step < 100; step++) {
+    await cluster.clock.advance(250);
+    const state = await world.run(() =>
+      callKubelet(caller, standby, standbyRoutes.state, { name: `default.${primary}` }),
+    );
+    ages.push(state.copy!.ageMs!);
+  }
+  expect(Math.max(...ages)).toBeWithin(9_000, 10_200);
+});
+
+test("a claim that is deleted and created again does not join its pod's other volumes", async () => {
+  await using world = await ReplicatedCluster.start(["db"]);
+  const volume = await world.volumeOf("db");
+  const { items: pods } = await world.run(() => world.cluster.client.list(resources.pods, {}));
+  const deleted = { ...volume, status: { phase: "Released" as const } };
+  const group = replicationGroupOf(world.primary, { volumes: [volume, deleted], pods, moves: [] });
+  expect(
+    setsOf(group)
+      .map((set) => [set.members.length, set.pods.length])
+      .toSorted(),
+  ).toEqual([
+    [1, 0],
+    [1, 1],
+  ]);
 });
 
 test("nodes of 6773f193d and later ones replicate to each other", async () => {

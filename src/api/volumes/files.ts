@@ -1,7 +1,12 @@
 /** Relates a local volume to the directories on the nodes. Pure. */
 import type { LocalVolumeInventory } from "../bundled/local-volume-inventory.ts";
 import { isNodeReady } from "../kinds/core/v1/node-status.ts";
-import { localDirectoryOf, localVolumeAnnotations } from "../kinds/storage/local-volumes.ts";
+import {
+  isLocalVolumeUsed,
+  isReplicatedVolume,
+  localDirectoryOf,
+  localVolumeAnnotations,
+} from "../kinds/storage/local-volumes.ts";
 import type { Manifest } from "../meta/object.ts";
 import type { Node, PersistentVolume } from "../types/core.v1.ts";
 
@@ -20,3 +25,15 @@ export const hasFilesOn = (
 /** Reports whether the volume's claim is gone, and the volume is about to follow. */
 export const isBeingReclaimed = ({ spec, status }: PersistentVolume): boolean =>
   status?.phase === "Released" && spec.persistentVolumeReclaimPolicy === "Delete";
+
+/** Only a volume's own files are kept when it is deleted. Reports whether those are lost, and a standby may have a copy. */
+export const needsStandbyCopy = (
+  volume: PersistentVolume,
+  node: Node | undefined,
+  inventory: LocalVolumeInventory | undefined,
+): boolean =>
+  isBeingReclaimed(volume) &&
+  isReplicatedVolume(volume) &&
+  isLocalVolumeUsed(volume) &&
+  !hasFilesOn(volume, node, inventory) &&
+  volume.metadata.annotations?.[localVolumeAnnotations.noStandbyCopy] === undefined;

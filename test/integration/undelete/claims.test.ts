@@ -3,6 +3,7 @@ import { resourceReferences as resources } from "#api/client/index.ts";
 import { deletedClaims, formatTime, isNodeReady, localDirectoryOf, rewindsOf, volumeRecordOf } from "#api/index.ts";
 import { callKubelet, kubeletRoutes } from "#api/kubelet/index.ts";
 import { volumeReplications } from "#features/replication/api/index.ts";
+import { replicationProblems } from "#features/replication/problems/index.ts";
 import { readVolumes } from "#features/volumes/cli/directories.ts";
 import { localVolumeProblems } from "#features/volumes/problems/index.ts";
 import { systemIoDefaults } from "#cli/system/process-io.ts";
@@ -15,7 +16,9 @@ afterEach(() => mock.restore());
 
 async function problemsOf({ client, cluster }: Site): Promise<readonly string[]> {
   const context = { nowMs: cluster.clock.now().getTime(), isOverdue: () => true };
-  return Array.from(localVolumeProblems(await readVolumes(client), context as never), ({ code }) => code);
+  const state = await readVolumes(client);
+  const found = [localVolumeProblems, replicationProblems].flatMap((rule) => [...rule(state, context as never)]);
+  return found.map(({ code }) => code);
 }
 
 const callerOf = ({ client }: Site) => ({ client, world: systemIoDefaults });
@@ -163,6 +166,47 @@ test("a replicated claim that is deleted after its node was lost comes back from
   const claim = () => site.client.get(resources.persistentVolumeClaims, { namespace: "shop", name: "db" });
   await site.until(async () => rewindsOf(await claim()).length === 1);
 });
+
+/** Deletes the replicated claim `db` while both its primary and its standby are down. */
+async function deleteWithBothDown(site: Site) {
+  await site.fill("shop", claimOf("db", "replicated"), "1,2,3");
+  await site.cluster.clock.advance("1m");
+  await site.must("delete pod db -n shop");
+  const { spec, status } = (await site.client.list(volumeReplications, {})).items[0]!;
+  for (const name of [status!.standby!, spec.nodeName]) await stopNode(site, name);
+  await site.must("delete pvc db -n shop");
+  await site.cluster.clock.advance("10m");
+  return { primary: spec.nodeName, standby: status!.standby! };
+}
+
+test("a replicated claim whose files are lost waits for a standby that is down", async () => {
+  await using site = await startSite({ workers: 2 });
+  const { primary, standby } = await deleteWithBothDown(site);
+  await site.must(`delete node ${primary}`);
+  expect(await problemsOf(site)).toEqual(["DeletedVolumeAwaitsStandby"]);
+  expect((await site.run("undelete pvc db -n shop")).errors).toContain("waits for its standby");
+
+  site.cluster.node(standby).start();
+  await site.cluster.clock.advance("5m");
+  expect(await problemsOf(site)).toEqual([]);
+  await site.must("undelete pvc db -n shop");
+  expect(await site.readClaim("db")).toBe("1,2,3");
+});
+
+test.each(["its own files return", "the standby is removed", "its files would have expired"])(
+  "a deleted claim stops waiting for its standby when %s",
+  async (event) => {
+    await using site = await startSite({ workers: 2 });
+    await site.setRetention("20m");
+    const { primary, standby } = await deleteWithBothDown(site);
+    expect(await site.volumes()).toHaveLength(1);
+    if (event === "its own files return") site.cluster.node(primary).start();
+    else if (event === "the standby is removed") await site.must(`delete node ${standby}`);
+    else await site.cluster.clock.advance("10m");
+    await site.until(async () => (await site.volumes()).length === 0, "30s");
+    expect(JSON.stringify(await site.records())).not.toContain("no-standby-copy");
+  },
+);
 
 test("the labels of a claim that was brought back still name the volume that a restored cluster knows", async () => {
   await using site = await startSite();

@@ -45,6 +45,8 @@ export const localVolumeAnnotations = {
   restoredFrom: "local.kubun.dev/restored-from",
   /** On a replicated PersistentVolume: the node constraints of its last pods as JSON, which restrict its standby. */
   podConstraints: "local.kubun.dev/pod-constraints",
+  /** On a replicated PersistentVolume that `needsStandbyCopy`: `true`, once it is certain that no standby has one. */
+  noStandbyCopy: "local.kubun.dev/no-standby-copy",
   /** On a claim: the restores that have replaced its files, one per line. Users remove it to acknowledge them. */
   rewinds: "local.kubun.dev/rewinds",
   /** On a claim: how long its pods may be frozen for a copy, such as `30s`. */

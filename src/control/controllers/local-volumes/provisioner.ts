@@ -10,9 +10,7 @@ import {
   localVolumeInventories,
   retentionNamespace,
   volumeHolderOf,
-  hasFilesOn,
-  isBeingReclaimed,
-  isLocalVolumeUsed,
+  needsStandbyCopy,
   isReplicatedVolume,
   parseTime,
   isLocalVolume,
@@ -118,7 +116,8 @@ export const localVolumeProvisioner = defineController({
   },
 });
 
-const failoverMsMax = 90_000;
+/** How long the deletion of a replicated volume waits for an operation that holds it. */
+const holderMsMax = 90_000;
 const failoverPollMs = 2_000;
 
 /** Populates new volumes from their data sources. Deletes a released volume, and hands its files to a DeletedClaim. */
@@ -168,13 +167,16 @@ export const localVolumeController = defineController({
       else await removeVolumeFromNode({ world, client }, locationOfVolume(volume));
     }
 
-    /** Gives a replicated volume whose files are lost the time to fail over, because its standby's copy goes with it. */
+    /** A standby's copy goes with its volume. So one whose files are lost may fail over until they would have expired. */
     function awaitsFailover(volume: PersistentVolume): boolean {
-      if (!isReplicatedVolume(volume) || !isLocalVolumeUsed(volume) || !isBeingReclaimed(volume)) return false;
       const nodeName = localVolumeNodeOf(volume);
-      const isSettled = hasFilesOn(volume, nodes.get(nodeName), inventories.get(nodeName)) && !volumeHolderOf(volume);
+      const holder = isReplicatedVolume(volume) ? volumeHolderOf(volume) : undefined;
+      const mayFailOver = holder
+        ? holder.kind === "failover"
+        : needsStandbyCopy(volume, nodes.get(nodeName), inventories.get(nodeName));
+      const retentionMs = mayFailOver ? deletionRetentionMsOf(namespaces.get(retentionNamespace)) : 0;
       const releasedForMs = world.clock.now() - (parseTime(volume.status?.lastPhaseTransitionTime) ?? 0);
-      return !isSettled && Math.abs(releasedForMs) < failoverMsMax;
+      return Math.abs(releasedForMs) < Math.max(retentionMs, holder ? holderMsMax : 0);
     }
 
     async function remove(volume: PersistentVolume, name: string): Promise<void> {

@@ -38,7 +38,8 @@ const importsMax = 100;
 export function newDeletedClaim(released: ReleasedVolume): Draft<DeletedClaim> | undefined {
   const { volume, namespace, inventories, nowMs, retentionMs } = released;
   const { name, uid, labels } = volume.metadata;
-  const { [savedClaimAnnotation]: _, ...annotations } = volume.metadata.annotations ?? {};
+  const annotations = { ...volume.metadata.annotations };
+  for (const key of [savedClaimAnnotation, localVolumeAnnotations.noStandbyCopy]) delete annotations[key];
   const reported = [...inventories].flatMap((each) => [...directoriesIn(each)]);
   const imported = reported.flatMap(([location, { setAsideFrom }]) => (setAsideFrom === name ? location : []));
   const directories = [...new Set([...locationsOf(volume), ...imported.slice(0, importsMax)])];

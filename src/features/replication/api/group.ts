@@ -1,6 +1,7 @@
 /** Finds the volumes and pods of a VolumeReplication. Pure. */
 import {
   volumeHolderOf,
+  isBeingReclaimed,
   isLocalVolumeUsed,
   isMountOnlyPod,
   isReplicatedDirectory,
@@ -56,13 +57,16 @@ export function replicationGroupOf(
       return [{ volume, directory: source.directory, capacityBytes: storageBytes(volume.spec.capacity) }];
     })
     .toSorted(byDirectory);
-  return { members, pods: of.pods.filter((pod) => members.some(({ volume }) => usesVolume(pod, volume))) };
+  return { members, pods: of.pods.filter((pod) => uses(pod, members)) };
 }
+
+/** A pod that names a deleted claim means a later one. */
+const uses = (pod: Pod, members: readonly Member[]): boolean =>
+  members.some(({ volume }) => !isBeingReclaimed(volume) && usesVolume(pod, volume));
 
 /** Splits the group into the volumes that share a pod, directly or through others. Each set is copied and fails over as one. */
 export function setsOf({ members, pods }: ReplicationGroup): readonly ReplicationGroup[] {
   let sets = members.map((member) => [member]);
-  const uses = (pod: Pod, set: readonly Member[]) => set.some(({ volume }) => usesVolume(pod, volume));
   for (const pod of pods.filter((each) => !isMountOnlyPod(each))) {
     const used = sets.filter((set) => uses(pod, set));
     sets = [...sets.filter((set) => !used.includes(set)), used.flat()];

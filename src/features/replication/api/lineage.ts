@@ -24,16 +24,26 @@ const sequenceEnd = 2 ** 31;
 export function nextGenerationOf(lineage: Lineage, run: string, nowMs: number) {
   const clock = Math.floor(nowMs / 1000) - firstSecond;
   const last = Math.max(clock < sequenceEnd / 2 ? clock : 0, (lineage.at(-1)?.last ?? 0) + 1);
-  return {
-    generation: last.toString(16).padStart(8, "0") + run,
-    lineage: [...lineage.filter((each) => each.run !== run), { run, last }].slice(-runsMax),
-  };
+  const generation = last.toString(16).padStart(8, "0") + run;
+  return { generation, lineage: withGeneration(lineage, generation) };
+}
+
+/** Returns a lineage in which the snapshot is an ancestor. */
+export function withGeneration(lineage: Lineage, generation: string): Lineage {
+  if (isAncestor(lineage, generation)) return lineage;
+  const { run, sequence } = parseGeneration(generation);
+  return [...lineage.filter((each) => each.run !== run), { run, last: sequence }].slice(-runsMax);
 }
 
 /** Returns false if the snapshot has writes that the primary has forgotten. */
 export function isAncestor(lineage: Lineage, generation: string): boolean {
-  const sequence = Number.parseInt(generation.slice(0, 8), 16);
-  const known = lineage.find(({ run }) => run === generation.slice(8));
+  const { run, sequence } = parseGeneration(generation);
+  const known = lineage.find((each) => each.run === run);
   if (known) return sequence <= known.last;
   return sequence >= sequenceEnd || (lineage.length === runsMax && sequence < lineage[0]!.last);
 }
+
+const parseGeneration = (generation: string) => ({
+  sequence: Number.parseInt(generation.slice(0, 8), 16),
+  run: generation.slice(8),
+});

@@ -4,6 +4,7 @@
  */
 import { findCondition, parseTime } from "#api/index.ts";
 import { callKubelet } from "#api/kubelet/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
 import {
   type Lineage,
   primaryRoutes,
@@ -19,31 +20,42 @@ import { isResponding } from "./plan.ts";
 const checkMs = 2 * 60_000;
 
 export function absentStandbysOf(
-  { nodes, world }: NodeContext,
+  context: NodeContext,
   replication: VolumeReplication,
   next: VolumeReplicationStatus | undefined,
 ): readonly string[] | undefined {
-  const needsTime = (name: string): boolean => {
-    const since = findCondition(nodes.get(name)?.status?.conditions, "Ready")?.lastTransitionTime;
-    return !isResponding(nodes.get(name)) || world.clock.now() - (parseTime(since) ?? 0) < checkMs;
-  };
-  const down = standbysOf(replication).filter((name) => !isResponding(nodes.get(name)));
+  const { nodes, world } = context;
+  const isRecent = (time: string | undefined): boolean => world.clock.now() - (parseTime(time) ?? 0) < checkMs;
+  const needsTime = (node: Node | undefined): boolean =>
+    !isResponding(node) ||
+    isRecent(findCondition(node.status?.conditions, "Ready")?.lastTransitionTime) ||
+    isRecent(replication.status?.lastTransitionTime);
   const staying = standbysOf({ status: next });
-  const absent = [...new Set([...(replication.status?.absentStandbys ?? []), ...down])].filter(
-    (name) => nodes.get(name) && !staying.includes(name) && needsTime(name),
+  const absent = uncomparedOf(context, replication).filter(
+    (name) => !staying.includes(name) && needsTime(nodes.get(name)),
   );
   return absent.length > 0 ? absent : undefined;
 }
 
-/** Returns a lineage that has every snapshot so far, if the primary knows them all. No cycle may be running. */
+/** Returns the standbys that are down, and those that were. */
+function uncomparedOf({ nodes }: NodeContext, replication: VolumeReplication): readonly string[] {
+  const down = standbysOf(replication).filter((name) => !isResponding(nodes.get(name)));
+  return [...new Set([...(replication.status?.absentStandbys ?? []), ...down])].filter((name) => nodes.get(name));
+}
+
+/**
+ * Reads a lineage that has every snapshot so far, or returns undefined if the primary cannot tell now. A primary that
+ * was removed, or is of 6773f193d, has no lineage. No cycle may be running.
+ */
 export async function readLineage(
   context: NodeContext,
   { metadata: { name }, spec }: VolumeReplication,
-): Promise<Lineage | undefined> {
+): Promise<{ readonly lineage?: Lineage } | undefined> {
   const primary = context.nodes.get(spec.nodeName);
-  if (!isResponding(primary) || !copiesSetsSeparately(primary)) return undefined;
+  if (!copiesSetsSeparately(primary)) return {};
+  if (!isResponding(primary)) return undefined;
   const state = await callKubelet(context, spec.nodeName, primaryRoutes.state, { name }).catch(() => undefined);
-  return state?.poolFault === undefined ? state?.lineage : undefined;
+  return state && state.poolFault === undefined ? { lineage: state.lineage } : undefined;
 }
 
 /** For a replication without volumes. Returns undefined if it can be deleted. */
@@ -51,10 +63,17 @@ export async function awaitAbsentStandbys(
   context: NodeContext,
   replication: VolumeReplication,
 ): Promise<VolumeReplicationStatus | undefined> {
-  const absentStandbys = absentStandbysOf(context, replication, undefined);
-  if (absentStandbys === undefined) return undefined;
+  const { spec, status } = replication;
   const hasEnded = standbysOf(replication).length === 0;
-  const lineage = hasEnded ? replication.status?.lineage : await readLineage(context, replication);
+  const absentStandbys = hasEnded
+    ? absentStandbysOf(context, replication, undefined)
+    : uncomparedOf(context, replication);
+  if (!absentStandbys?.length) return undefined;
   const message = `the volumes have left, but ${absentStandbys.join(" and ")} may still have a copy`;
-  return lineage && { phase: "Waiting", message, absentStandbys, lineage };
+  const known = hasEnded ? status : await readLineage(context, replication);
+  if (known) return known.lineage && { phase: "Waiting", message, absentStandbys, lineage: known.lineage };
+  // A standby keeps its copy for as long as the status names it.
+  const { standby, formerStandby, lineage } = status!;
+  const reason = `${message}, which cannot be compared until ${spec.nodeName} and its pool work`;
+  return { phase: "Unprotected", message: reason, standby, formerStandby, absentStandbys, lineage };
 }

@@ -31,6 +31,8 @@ export interface CyclePlan {
 
 /** Pods on a primary that has just started wait for a cycle. */
 const primaryRetryMs = 2_000;
+/** Slow cycles must not keep the disks busy all the time. */
+const leadShareMax = 0.25;
 
 export const copiesSetsSeparately = (node: Node | undefined): boolean =>
   node?.status?.declaredFeatures?.includes(volumeSetsFeature) ?? false;
@@ -41,6 +43,7 @@ export class Cycles {
   readonly #name: string;
   #running: AbortController | undefined;
   #startedMs = Number.NEGATIVE_INFINITY;
+  #durationMs = 0;
   #copies = new Map<string, { readonly copy: VolumeCopy; readonly seenMs: number }>();
   /** The primary's last response, by directory. */
   #captured = new Map<string, Captured>();
@@ -99,7 +102,9 @@ export class Cycles {
 
   /** Starts a cycle if one is due, and calls `onEnd` after it. Returns the time until the next is due. */
   runIfDue(plan: CyclePlan, intervalMs: number, onEnd: () => void): number {
-    const periodMs = this.failure?.isOfPrimary ? Math.min(intervalMs, primaryRetryMs) : intervalMs;
+    // A copy ages until the next one has arrived, so a cycle starts early by as long as the last one took.
+    const leadMs = Math.min(this.#durationMs, leadShareMax * intervalMs);
+    const periodMs = Math.min(intervalMs - leadMs, this.failure?.isOfPrimary ? primaryRetryMs : Infinity);
     const dueInMs = this.#startedMs + periodMs - this.#nowMs();
     if (this.#running || dueInMs > 0) return this.#running ? periodMs : dueInMs;
     void this.run(plan).then(onEnd);
@@ -118,6 +123,7 @@ export class Cycles {
       const message = `${nodeName}: ${describeFailure(error)}`;
       if (!signal.aborted) this.failure = { message, isOfStandby, isOfPrimary: nodeName !== this.standby };
     }
+    this.#durationMs = this.#nowMs() - this.#startedMs;
     this.#running = undefined;
   }
 

@@ -1,12 +1,5 @@
 /** Decides whether volumes leave their primary, and records that in the status. `promotion.ts` carries it out. */
-import {
-  formatTime,
-  hasFilesOn,
-  isBeingReclaimed,
-  isConditionTrue,
-  isNodeReady,
-  newVolumeDirectoryName,
-} from "#api/index.ts";
+import { formatTime, isConditionTrue, isNodeReady, newVolumeDirectoryName } from "#api/index.ts";
 import { hasKeepPodsLabel } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { Promotion } from "../api/index.ts";
@@ -22,6 +15,7 @@ import type { Cycles } from "./cycles.ts";
 import { isFenced } from "./fence.ts";
 import { type Member, otherHolderOf, type ReplicationGroup, unionOf } from "../api/group.ts";
 import { decideFailover, shouldHandOver } from "./plan.ts";
+import { setsToRescue } from "./rescue.ts";
 import type { StandbyChooser } from "./standby-chooser.ts";
 
 /** A failover that was canceled is not repeated sooner. A handover stops pods that may still serve reads, so it waits longer. */
@@ -100,15 +94,11 @@ export class FailoverStarter {
   }
 
   /**
-   * Only a volume's own files are kept when it is deleted. So a deleted claim's volume whose files are lost first gets
-   * its copy, which needs no fence, because no pod can use it. Returns undefined unless that begins.
+   * Fails over the deleted claims' volumes whose files are lost, which needs no fence, because no pod can use them.
+   * Returns undefined unless that begins.
    */
   async considerRescue(view: ReplicationView, cycles: Cycles): Promise<ReplicationStep | undefined> {
-    const { nodes, inventories } = this.#context;
-    const { nodeName } = view.replication.spec;
-    const isLost = ({ volume }: Member) =>
-      isBeingReclaimed(volume) && !hasFilesOn(volume, nodes.get(nodeName), inventories.get(nodeName));
-    const lost = view.sets.filter((set) => set.members.every(isLost) && !otherHolderOf(set));
+    const lost = setsToRescue(this.#context, view);
     if (lost.length === 0 || this.#nowMs() - this.#begunMs < retryMs) return undefined;
     if ((await probeStandby(this.#context, cycles)) !== undefined) return undefined;
     const copied = lost.filter((set) => cycles.copyOf(set));

@@ -37,6 +37,7 @@ import {
   type VolumeReplication,
   volumeReplications,
   type VolumeReplicationStatus,
+  withGeneration,
 } from "../api/index.ts";
 import { describeFailure, type NodeContext } from "./context.ts";
 import { fencedDirectoriesOf, type ReplicationGroup } from "../api/group.ts";
@@ -110,13 +111,19 @@ export class Promoter {
     const { volumes } = this.#promotion;
     const message = refusal && `the failover was canceled: ${refusal}`;
     // The copy has become the volumes themselves. `formerStandby` is set if the node has copies of other volumes.
-    const { formerStandby: standby, checkedDirectories: checked = [] } = this.#replication.status!;
+    const {
+      formerStandby: standby,
+      checkedDirectories: checked = [],
+      absentStandbys,
+      lineage,
+    } = this.#replication.status!;
     const checkedDirectories = [...checked, ...volumes.map(({ sourceDirectory }) => sourceDirectory)];
     const spent = refusal === undefined && {
       standby,
       checkedDirectories,
       formerStandby: undefined,
-      lineage: undefined,
+      // The standby checks its spent copy against the lineage too.
+      lineage: absentStandbys && lineage && volumes.map(({ generation }) => generation).reduce(withGeneration, lineage),
       copyTime: undefined,
     };
     await this.#writeStatus({ phase: "Waiting", promotion: undefined, message, promotionError: message, ...spent });

@@ -10,6 +10,7 @@ import { FailoverStarter, probeStandby } from "./failover.ts";
 import { Fence, isFenced } from "./fence.ts";
 import { directoriesOf, otherHolderOf, type ReplicationGroup, unionOf } from "../api/group.ts";
 import { isResponding, topologyBlockerOf } from "./plan.ts";
+import { releaseUncopied } from "./rescue.ts";
 import { type Refusals, refusalsOf, StandbyChooser } from "./standby-chooser.ts";
 
 export class Replicator {
@@ -36,20 +37,29 @@ export class Replicator {
       this.#cycles = old?.standby === undefined ? undefined : new Cycles(this.#context, this.#name, old.standby);
     }
     const primary = this.#context.nodes.get(spec.nodeName);
+    await releaseUncopied(this.#context, view);
     const rescue = this.#cycles && (await this.#failover.considerRescue(view, this.#cycles));
     const { status, requeueAfterMs } =
       rescue ??
       (await (isResponding(primary) && !spec.promote
         ? this.#replicate(view, primary)
         : this.#failover.consider(view, this.#cycles)));
-    const isReplaced = status !== undefined && old?.standby !== undefined && status.standby !== old.standby;
-    if (isReplaced) this.stop();
-    const lineage = isReplaced ? await readLineage(this.#context, view.replication) : old?.lineage;
-    return { status: status && { ...status, lineage }, requeueAfterMs };
+    if (status === undefined) return { requeueAfterMs };
+    const isReplaced = old?.standby !== undefined && status.standby !== old.standby;
+    const lineage = status.lineage ?? (isReplaced ? (await this.#endCycles(view))?.lineage : old?.lineage);
+    return { status: { ...status, lineage }, requeueAfterMs };
   }
 
   stop(): void {
     this.#cycles?.cancel();
+  }
+
+  /** Returns the lineage that the standby can check its copy against once it is replaced, or undefined if that is unknown. */
+  async #endCycles({ replication }: ReplicationView): ReturnType<typeof readLineage> {
+    this.stop();
+    const { state, failure } = this.#cycles ?? {};
+    const isEmpty = state !== undefined && !state.copy && !state.isReceiving && !failure?.isOfStandby;
+    return (await readLineage(this.#context, replication)) ?? (isEmpty ? replication.status : undefined);
   }
 
   async #replicate(view: ReplicationView, primary: Node): Promise<ReplicationStep> {
@@ -86,11 +96,12 @@ export class Replicator {
 
     const formerStandby = view.replication.status?.formerStandby;
     const replacement = await this.#chooser.replace(view, { isUnusable, hasPoolFault, refusals });
-    if (replacement !== undefined) {
+    const known = replacement === undefined ? undefined : await this.#endCycles(view);
+    if (known) {
       await this.#fence.set(view, unionOf([]));
       const kept = formerStandby === undefined || formerStandby === replacement ? standby : formerStandby;
       const status = { phase: "Seeding", standby: replacement, formerStandby: kept, failover: "Manual" } as const;
-      return { status, requeueAfterMs };
+      return { status: { ...status, lineage: known.lineage }, requeueAfterMs };
     }
 
     const current = sets.filter((set) => !hasPoolFault && isCurrent(cycles.copyOf(set), policy.maxLagMs));

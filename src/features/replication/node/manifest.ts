@@ -92,6 +92,8 @@ export class Manifest {
       this.#batch = undefined;
       const listed = await this.read();
       const snapshots = changes.reduce((next, each) => each(next), listed);
+      const directories = new Set(snapshots.map(({ directory }) => directory));
+      for (const each of this.#confirmed.keys()) if (!directories.has(each)) this.#confirmed.delete(each);
       if (equalJson(listed.map(withoutTime), snapshots.map(withoutTime))) return;
       const [copyTime = ""] = snapshots.map((each) => each.copyTime).toSorted();
       await this.#host.flush(this.#directory);

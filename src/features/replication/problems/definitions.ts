@@ -28,6 +28,12 @@ export const replicationProblemDefinitions = {
     remedy:
       "Fix the cause given in the message, and kubun continues. If there is none, it waits for the pods to stop, or for their last writes.",
   },
+  DeletedVolumeAwaitsStandby: {
+    severity: "warning",
+    what: "The files of the deleted claim {claim} are lost on {node}, so its volume waits for the copy on its standby {standby}.",
+    remedy:
+      "Bring back either node, with a pool that works. The claim can then be undeleted. To give the copy up, remove the standby's node for good.",
+  },
   StandbyCopyNotSetAside: {
     severity: "warning",
     dependsOn: nodeDownCodes,

@@ -1,8 +1,20 @@
 /** Reports replicated volumes that would not survive the loss of their node. */
 import type { RuleContext } from "#api/problems/index.ts";
-import { isLocalVolumeUsed, localVolumeNodeOf, volumeHolderOf } from "#api/index.ts";
+import {
+  isBeingReclaimed,
+  isLocalVolumeUsed,
+  type LiveObject,
+  localVolumeNodeOf,
+  needsStandbyCopy,
+  volumeHolderOf,
+} from "#api/index.ts";
 import { lostDirectoriesOn } from "../api/lost-files.ts";
-import { replicationFor, replicationNameOfVolume } from "../api/volume-replication.ts";
+import {
+  replicationFor,
+  replicationNameOfVolume,
+  standbysOf,
+  type VolumeReplication,
+} from "../api/volume-replication.ts";
 import type { ReplicationFinding } from "./definitions.ts";
 import type { ReplicationState } from "./state.ts";
 
@@ -10,6 +22,7 @@ export function* replicationProblems(state: ReplicationState, context: RuleConte
   if (state.volumeReplications === undefined) return;
   yield* copiesNotSetAside(state, context);
   const replications = new Map(state.volumeReplications.map((each) => [each.metadata.name, each]));
+  yield* waitingDeletions(state, replications, context);
   for (const volume of state.persistentVolumes ?? []) {
     const name = replicationNameOfVolume(volume);
     if (name === undefined || volume.status?.phase !== "Bound" || !isLocalVolumeUsed(volume)) continue;
@@ -33,6 +46,29 @@ export function* replicationProblems(state: ReplicationState, context: RuleConte
       yield { code: "StandbyBehind", ...common, node: standby, parameters: { standby, copyTime } };
     else if (phase === "Current" && detail !== undefined && context.isOverdue(since))
       yield { code: "FailoverManual", ...common, node: standby, parameters: { standby, node } };
+  }
+}
+
+function* waitingDeletions(
+  { persistentVolumes = [], nodes, localVolumeInventories }: ReplicationState,
+  replications: ReadonlyMap<string, VolumeReplication>,
+  context: RuleContext,
+): Iterable<ReplicationFinding> {
+  for (const volume of persistentVolumes.filter(isBeingReclaimed)) {
+    const replication = replications.get(replicationNameOfVolume(volume) ?? "");
+    const since = volume.status?.lastPhaseTransitionTime;
+    if (replication === undefined || !context.isOverdue(since)) continue;
+    const node = replication.spec.nodeName;
+    const isOfPrimary = ({ metadata }: LiveObject): boolean => metadata.name === node;
+    if (!needsStandbyCopy(volume, nodes?.find(isOfPrimary), localVolumeInventories?.find(isOfPrimary))) continue;
+    const { namespace, name } = volume.spec.claimRef!;
+    yield {
+      code: "DeletedVolumeAwaitsStandby",
+      object: { kind: "PersistentVolume", name: volume.metadata.name },
+      since,
+      parameters: { claim: `${namespace}/${name}`, node, standby: standbysOf(replication).join(", ") },
+      command: `agent describe volumereplication ${replication.metadata.name}`,
+    };
   }
 }
 

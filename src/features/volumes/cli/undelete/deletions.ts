@@ -5,8 +5,10 @@ import {
   deletedClaims,
   type DeletedNamespace,
   deletedNamespaces,
+  isBeingReclaimed,
   isLocalVolume,
   isReason,
+  isReplicatedVolume,
   localVolumeInventories,
 } from "#api/index.ts";
 import { localTimestampOf } from "#api/problems/index.ts";
@@ -101,7 +103,10 @@ async function findPendingStep(client: Client, { namespace, claim: name }: Targe
     if (claims.some((claim) => claim.metadata.uid === claimRef.uid)) return false;
     return policy === "Retain" ? volume.status?.phase !== "Released" : isLocalVolume(volume);
   });
-  return releasing && `the volume ${releasing.metadata.name} is being released`;
+  if (releasing === undefined) return undefined;
+  const mayWait = isReplicatedVolume(releasing) && isBeingReclaimed(releasing);
+  const hint = mayWait ? '; "agent status" says if it waits for its standby' : "";
+  return `the volume ${releasing.metadata.name} is being released${hint}`;
 }
 
 /** An ID may be abbreviated. Without one, every deletion matches. */
