@@ -42,6 +42,12 @@ describe("EventCorrelator", () => {
     expect(memory.decide(input("m"), eventTokenRefillMs).type).toBe("create");
   });
 
+  test("normal events do not use up an object's limit for warnings", () => {
+    const memory = new EventCorrelator();
+    for (let count = 0; count < eventBurstMax; count++) memory.decide({ ...input("m"), type: "Normal" }, 0);
+    expect(memory.decide(input("m"), 0).type).toBe("create");
+  });
+
   test("removes the least recently used entry when it is full", () => {
     const memory = new EventCorrelator();
     const decide = (index: number) => memory.decide(input("m", `pod-${index}`), 0);

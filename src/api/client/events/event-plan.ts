@@ -1,12 +1,12 @@
 /**
  * Decides whether a reported event creates an Event, increments an existing Event's count, or is dropped. The
  * thresholds match upstream's event correlator: more than ten similar events in ten minutes are combined, and each
- * object gets a burst of 25 events and then one every five minutes. Memory use is bounded.
+ * object gets a burst of 25 events of each type and then one every five minutes. Memory use is bounded.
  */
 import { Cache } from "#lib/cache/index.ts";
 
 export interface EventInput {
-  /** The reporting component and the involved object. Each pair has its own rate limit. */
+  /** The reporting component and the involved object. Each pair has its own rate limit for each `type`. */
   readonly subject: string;
   readonly type: string;
   readonly reason: string;
@@ -65,7 +65,7 @@ export class EventCorrelator {
   });
 
   decide(event: EventInput, nowMs: number): EventDecision {
-    if (!this.#spend(event.subject, nowMs)) return { type: "drop" };
+    if (!this.#spend(`${event.type} ${event.subject}`, nowMs)) return { type: "drop" };
     const group = JSON.stringify([event.subject, event.type, event.reason]);
     const combined = this.#isTooSimilar(group, event.message, nowMs);
     const message = combined ? `(combined from similar events): ${event.message}` : event.message;
