@@ -232,6 +232,25 @@ test("a clock that jumps ahead does not erase the timeline", async () => {
   expect((await cluster.read()).entries.map(({ type }) => type)).toContain("crash");
 });
 
+test("two releases that crash alike have an entry each", async () => {
+  await using cluster = await setUp();
+  for (const [index, hash] of ["bad", "bad", "worse"].entries()) {
+    const name = `web-${hash}-${index}`;
+    const owner = { apiVersion: "apps/v1", kind: "ReplicaSet", name: `web-${hash}`, uid: hash, controller: true };
+    const metadata = { name, labels: { "pod-template-hash": hash }, ownerReferences: [owner] };
+    await cluster.send("POST", pods, { metadata, spec: { containers } });
+    const lastState = { terminated: { exitCode: 7, finishedAt: cluster.now() } };
+    await cluster.send("PATCH", `${pods}/${name}/status`, {
+      status: { containerStatuses: [{ name: "app", lastState }] },
+    });
+    const counts = async () =>
+      (await cluster.read()).entries.flatMap((each) => (each.type === "crash" ? (each.count ?? 1) : []));
+    await eventually("the crash is recorded", async () => (await counts()).reduce((a, b) => a + b, 0) === index + 1);
+    expect((await counts()).length).toBe(hash === "bad" ? 1 : 2);
+    cluster.advance(5 * 60_000);
+  }
+});
+
 test("a tenant cannot rewrite a recorded release", async () => {
   await using cluster = await setUp();
   const { send, shows } = cluster;

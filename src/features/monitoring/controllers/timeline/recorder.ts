@@ -196,9 +196,12 @@ export class TimelineRecorder {
   }
 
   #recordCrashes(pod: Pod, old: Pod | undefined): void {
+    const { labels } = pod.metadata;
+    // Another release that crashes alike is another incident.
+    const revision = labels?.["pod-template-hash"] ?? labels?.["controller-revision-hash"];
     for (const entry of crashesOf(pod, old, this.#options.world.clock.now())) {
       const { object, container, exitCode, reason } = entry;
-      this.add(["crash", object.kind, object.name, container, exitCode, reason].join("/"), entry);
+      this.add(["crash", object.kind, object.name, revision, container, exitCode, reason].join("/"), entry);
     }
   }
 
