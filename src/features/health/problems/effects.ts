@@ -87,7 +87,10 @@ const applicationNameOf = ({ metadata: { name, labels, annotations } }: Workload
   name;
 
 /** Returns the workloads behind an Ingress, a load balancer or a node port. */
-function publishedWorkloads({ services = [], ingresses = [] }: CoreClusterState, workloads: readonly Workload[]) {
+export function publishedWorkloads(
+  { services = [], ingresses = [] }: CoreClusterState,
+  workloads: readonly Workload[],
+) {
   const select = labelIndex(workloads, ({ spec }) => spec?.template?.metadata?.labels);
   const backends = new Set(
     ingresses.flatMap((each) => Array.from(backendsOf(each), ({ name }) => `${each.metadata.namespace}/${name}`)),

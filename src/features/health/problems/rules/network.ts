@@ -1,4 +1,5 @@
 /** Rules for Services. A Service whose pods are unready is not reported, because the pod problem covers it. */
+import { composeProjectLabel } from "#api/application/index.ts";
 import { backendsOf, isConditionTrue, podTemplateOf } from "#api/index.ts";
 import {
   closedPortsOf,
@@ -55,7 +56,9 @@ export function* serviceProblems(state: CoreClusterState, context: RuleContext):
     if (pods === undefined || pairs.length === 0 || scrapeTargetOf(service)) continue;
     const matching = selectPods(metadata.namespace, pairs);
     const selected = matching.filter(({ status: pod }) => pod?.phase !== "Succeeded" && pod?.phase !== "Failed");
-    if (matching.length === 0 && selectWorkloads(metadata.namespace, pairs).length === 0) {
+    // Compose writes its own selectors, and creates a Service before its workload's dependencies have started.
+    const isGenerated = metadata.labels?.[composeProjectLabel] !== undefined;
+    if (!isGenerated && matching.length === 0 && selectWorkloads(metadata.namespace, pairs).length === 0) {
       const selector = pairs.map((pair) => pair.join("=")).join(",");
       yield { code: "ServiceWithoutEndpoints", ...common, parameters: { selector } };
     }

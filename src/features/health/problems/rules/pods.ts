@@ -23,10 +23,12 @@ import {
   type ProblemObject,
   type RuleContext,
 } from "#api/problems/index.ts";
+import type { Deployment } from "#api/types/apps.v1.ts";
 import type { ContainerStatus, Node, Pod } from "#api/types/core.v1.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
 import { unavailableVolumes } from "#features/volumes/problems/rules.ts";
 import type { HealthFinding } from "../definitions.ts";
+import { publishedWorkloads } from "../effects.ts";
 import { type Cause, statusesOf, unreadySince } from "./cause.ts";
 import { containerCause, memoryUnitCause, mustKeepRunning, recordedFailureOf } from "./containers.ts";
 import { findBlockedPods } from "./dead-nodes.ts";
@@ -176,7 +178,7 @@ function isWithdrawnWithNode(pod: Pod): boolean {
   return passesChecks || isSuspended(pod);
 }
 
-function causeOf(pod: Pod, { nodes }: BackupState, context: RuleContext): Cause | undefined {
+function causeOf(pod: Pod, state: BackupState, context: RuleContext): Cause | undefined {
   const { metadata, spec, status } = pod;
   if (metadata.deletionTimestamp) {
     if (context.ageMs(metadata.deletionTimestamp) < deletionMsMax) return undefined;
@@ -185,13 +187,12 @@ function causeOf(pod: Pod, { nodes }: BackupState, context: RuleContext): Cause 
   }
   if (status?.phase === "Succeeded") return undefined;
   if (status?.phase === "Failed") return controllerOf(pod) ? undefined : failureOf(pod);
-  if (!spec?.nodeName) return schedulingCause(pod, nodes, context);
+  if (!spec?.nodeName) return schedulingCause(pod, state.nodes, context);
   if (
     [imageInspectedReason, volumesMountedReason].includes(status?.containerStatuses?.[0]?.state?.waiting?.reason ?? "")
   )
     return undefined;
-  if (isKeptDown(pod))
-    return status!.containerStatuses!.some(({ state }) => state?.terminated?.exitCode) ? failureOf(pod) : undefined;
+  if (isKeptDown(pod)) return keptDownCause(pod, state);
 
   const cause = memoryUnitCause(pod, "limits") ?? containerCause(pod, context);
   if (cause) return cause;
@@ -242,8 +243,19 @@ function isKeptDown(pod: Pod): boolean {
   return containerStatuses.length > 0 && containerStatuses.every(isDown);
 }
 
+/** A service that exits with 0 may be a script, unless it is published. */
+function keptDownCause(pod: Pod, state: BackupState): Cause | undefined {
+  const { kind, name, namespace } = workloadOf(pod);
+  const isOwner = ({ metadata }: Deployment) => metadata.name === name && metadata.namespace === namespace;
+  const hasFailed = statusesOf(pod).some((each) => each.state?.terminated?.exitCode);
+  if (kind !== "Deployment") return hasFailed ? failureOf(pod) : undefined;
+  const isDown = hasFailed || publishedWorkloads(state, state.deployments?.filter(isOwner) ?? []).size > 0;
+  return isDown ? { ...failureOf(pod), severity: "critical" } : undefined;
+}
+
 function failureOf(pod: Pod): Cause {
-  const failed = statusesOf(pod).find(({ state }) => state?.terminated?.exitCode);
+  const exited = statusesOf(pod).filter(({ state }) => state?.terminated);
+  const failed = exited.find(({ state }) => state!.terminated!.exitCode) ?? (isKeptDown(pod) ? exited[0] : undefined);
   const ended = failed?.state?.terminated;
   const since = ended?.finishedAt ?? unreadySince(pod);
   const recorded = recordedFailureOf(pod);
