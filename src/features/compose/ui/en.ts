@@ -22,6 +22,9 @@ export const composeEnglish = {
     detach: (name, [path, volume]) => `Unmount ${volume} at ${path} from ${name}. That data is kept.`,
     replace: (name, [path, from, to]) =>
       `Switch ${path} in ${name} from ${from} to ${to}. The old data is kept, but not copied.`,
+    move: (name, [from, to]) => `Start ${name} without its data. The new image keeps data in ${to}, not in ${from}.`,
+    split: (name, items) => `Create the volume ${name} empty. It does not share the files of ${items.join(", ")}.`,
+    blank: (name, items) => `Empty ${items.join(", ")} in ${name}, wholly or in part. A variable may be missing.`,
     route: (name, items) => `Serve ${name} without its ${items.join(", ")}.`,
     host: (name, items) =>
       `Apply the Ingress ${name} for ${items.join(", ")} with your permissions. Other users of the namespace can edit its releases and stored variables.`,

@@ -21,6 +21,11 @@ export const composeKorean: typeof composeEnglish = {
     detach: (name, [path, volume]) => `${name}의 ${path}에서 ${volume} 마운트를 해제합니다. 데이터는 유지됩니다.`,
     replace: (name, [path, from, to]) =>
       `${name}의 ${path} 데이터를 전환합니다(${from} → ${to}). 기존 데이터는 보존되지만 복사되지 않습니다.`,
+    move: (name, [from, to]) =>
+      `${name} 서비스를 기존 데이터 없이 시작합니다. 새 이미지의 데이터 경로가 바뀌었습니다(${from} → ${to}).`,
+    split: (name, items) =>
+      `${name} 볼륨을 빈 상태로 만듭니다. ${items.join(", ")} 프로젝트와 파일을 공유하지 않습니다.`,
+    blank: (name, items) => `${name}의 ${items.join(", ")} 값 전체나 일부를 비웁니다. 변수가 빠졌을 수 있습니다.`,
     route: (name, items) => `${name} 경로를 보호(${items.join(", ")}) 없이 공개합니다.`,
     host: (name, items) =>
       `인그레스 ${name}(${items.join(", ")})을 내 권한으로 적용합니다. 네임스페이스의 다른 사용자도 릴리스와 저장된 변수를 수정할 수 있습니다.`,

@@ -42,6 +42,7 @@ import { isCompletedRelease, type Release, type ReleaseChange } from "./release.
 import { type AcceptedRisks, describeRisk, type Risk, unacceptedRisksOf } from "./risks.ts";
 import { isProtectedRoute, routeRisksOf } from "./route-risks.ts";
 import { type ApplicationSettings, writeSettings } from "./settings.ts";
+import { type Blanks, variableRisksOf } from "./variable-risks.ts";
 import { type VolumeComparison, volumeRisksOf } from "./volume-risks.ts";
 
 /** What differs between `agent compose` and `agent deploy`. */
@@ -70,6 +71,9 @@ export interface Declaration
   readonly problems?: readonly string[];
   /** Workloads that the source does not enable, and whose failure therefore does not make this release mixed. */
   readonly disabled?: readonly string[];
+  /** Risks that only the caller can see. */
+  readonly risks?: readonly Risk[];
+  readonly blanks?: Blanks;
   readonly settings?: Partial<ApplicationSettings>;
 }
 
@@ -123,8 +127,12 @@ export function findRisks(state: ApplicationState, declaration: Declaration): re
   const rankOf = (object: KubeObject) => byAge.indexOf(kindNameKey(object)) + 1 || byAge.length + 1;
   const ingressesOf = (objects: readonly KubeObject[]) =>
     objects.filter(({ kind }) => kind === "Ingress").sort((a, b) => rankOf(a) - rankOf(b));
+  const removed = removedManifestsOf(state);
   return [
-    ...volumeRisksOf({ ...declaration, before, after, releases, removed: removedManifestsOf(state) }),
+    ...(declaration.risks ?? []),
+    ...volumeRisksOf({ ...declaration, before, after, releases, removed }),
+    // A rollback asks about every variable that it reverts.
+    ...(isRollback ? [] : variableRisksOf([...present, ...removed], written, declaration.blanks)),
     ...routeRisksOf(ingressesOf(before), ingressesOf(after), [...missing, ...settings.removedRoutes]),
   ];
 }

@@ -38,10 +38,11 @@ export { isCompletedRelease, type Release, type ReleaseChange, type ReleaseSourc
 export { type AcceptedRisks, describeRisk, type Risk } from "./risks.ts";
 export { findHostRisks } from "./host-risks.ts";
 export { hostRisksOf, isProtectedRoute, removesRoute } from "./route-risks.ts";
+export { type Blanks, hiddenWordPrefix } from "./variable-risks.ts";
 export { volumeRisksOf } from "./volume-risks.ts";
 export { builtImageNameOf, ImagePins, pinImage, pinsNameOf, updatePulledPins } from "./image-pins.ts";
 export { deletePullPods } from "./pull-pod.ts";
 export { planRollback, rollBackFailedRelease, type RollbackOptions, type RollbackPlan } from "./rollback.ts";
 export { planScale } from "./scale.ts";
 export { type ApplicationSettings, contentHashOf, settingsNameOf } from "./settings.ts";
-export { assignedNodeOf } from "./persistent-mounts.ts";
+export { assignedNodeOf, persistentMountsOf } from "./persistent-mounts.ts";

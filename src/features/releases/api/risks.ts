@@ -12,12 +12,15 @@ export interface Risk {
    * | `writer` | volume | workloads | existing data gains a concurrent writer |
    * | `detach` | workload | path, volume | the workload stops using its data |
    * | `replace` | workload | path, old and new volume | the path leads to other data |
+   * | `move` | workload | old and new path | the new image keeps its data in another volume, which is empty |
+   * | `split` | volume | projects | these projects may have a volume of that name, which is not shared |
+   * | `blank` | workload | variables or files | a value loses all or part of its text |
    * | `route` | host and path | protections | the route loses these protections |
    * | `host` | Ingress | hosts | a release or a stored variable of another user may have chosen these hosts |
    * | `secret` | workload or Secret | variables | a rollback reverts a value that may have been revoked |
    * | `image` | workload | paths | a rollback opens data that newer code may have migrated |
    */
-  readonly type: "writer" | "detach" | "replace" | "route" | "host" | "secret" | "image";
+  readonly type: "writer" | "detach" | "replace" | "move" | "split" | "blank" | "route" | "host" | "secret" | "image";
   readonly name: string;
   readonly items: readonly string[];
 }
@@ -35,6 +38,9 @@ export function describeRisk({ type, name, items }: Risk): string {
     writer: `${name} gains a concurrent writer (${list}); a database corrupts files that it has to share`,
     detach: `${name} no longer mounts ${from} at ${path}; that data is kept, but nothing copies it`,
     replace: `${name}: the data at ${path} would change from ${from} to ${to}; the old data is kept, but not copied`,
+    move: `${name}: the new image keeps its data in ${from}, no longer in ${path}, and would start without it; follow the image's upgrade steps`,
+    split: `the volume ${name} starts empty, although the project ${list} may have one of that name; to share files, use a bind mount or NFS`,
+    blank: `${name}: ${list} would become empty, or lose the value of a variable; is an env file missing?`,
     route: `${name} is served without its ${list}`,
     host: `the Ingress ${name} is applied for ${list} with your permissions; other users of the namespace can edit its releases and stored variables`,
     secret: `${name} reverts ${list}; an old password or key may no longer be valid`,

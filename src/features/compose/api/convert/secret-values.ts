@@ -5,7 +5,7 @@
 import { encodeSecretText, escapeEnvReferences } from "#api/application/index.ts";
 import type { Manifest } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
-import { contentHashOf } from "#features/releases/api/index.ts";
+import { contentHashOf, hiddenWordPrefix } from "#features/releases/api/index.ts";
 import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { configMetadata, type ServiceContext } from "./context.ts";
 
@@ -21,7 +21,7 @@ export class SecretValues {
   /** Returns the name of a new variable for the value. A rollback with the current variables matches them by `use`. */
   add(use: unknown, value: string): string {
     const { settings } = this.#context.target;
-    const name = `KUBUN_VALUE_${settings ? contentHashOf(settings.key, use).toUpperCase() : this.#entries.length}`;
+    const name = `${hiddenWordPrefix}${settings ? contentHashOf(settings.key, use).toUpperCase() : this.#entries.length}`;
     this.#entries.push([name, value]);
     return name;
   }

@@ -194,7 +194,7 @@ function namedVolumeOf(
 }
 
 /** Omits the project prefix, because the namespace already separates projects. */
-const claimNameOf = (project: string, key: string, name: string): string =>
+export const claimNameOf = (project: string, key: string, name: string): string =>
   toDnsLabel(name === `${project}_${key}` ? key : name);
 
 function deviceOf(

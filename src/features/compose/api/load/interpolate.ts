@@ -6,6 +6,8 @@ export interface Variables {
   get(name: string): string | undefined;
   /** Called for a variable that has neither a value nor a default. */
   onUnset(name: string): void;
+  /** Called with each result in which an expression has yielded nothing. */
+  onBlank?(result: string): void;
   /** Returns the variables for a default or an alternative, whose use depends on the variable `name`. */
   branchOn?(name: string): Variables;
   readonly budget: LoadBudget;
@@ -15,19 +17,27 @@ export interface Variables {
 export function interpolate(text: string, variables: Variables): string {
   let result = "";
   let done = 0;
+  let hasBlank = false;
+  const valueOf = (expression: string): string => {
+    const value = evaluate(expression, variables);
+    hasBlank ||= value === "";
+    return value;
+  };
   for (let at = text.indexOf("$"); at >= 0; at = text.indexOf("$", done)) {
     result += text.slice(done, at);
     if (text[at + 1] === "{") {
       const end = closingBrace(text, at);
-      result += evaluate(text.slice(at + 2, end), variables);
+      result += valueOf(text.slice(at + 2, end));
       done = end + 1;
       continue;
     }
     const [word = ""] = /^(\$|[A-Za-z_]\w*)/.exec(text.slice(at + 1)) ?? [];
-    result += word === "" || word === "$" ? "$" : evaluate(word, variables);
+    result += word === "" || word === "$" ? "$" : valueOf(word);
     done = at + 1 + word.length;
   }
-  return result + text.slice(done);
+  result += text.slice(done);
+  if (hasBlank) variables.onBlank?.(result);
+  return result;
 }
 
 const invalid = (text: string) =>

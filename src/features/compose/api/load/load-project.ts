@@ -4,6 +4,7 @@
  *     each file:  YAML ─► variables ─► schema ─► long forms ─► include ─► extends
  *     all files:  merge ─► defaults ─► profiles ─► env_file ─► checks
  */
+import type { Blanks } from "#features/releases/api/index.ts";
 import { basename, dirname, join } from "node:path";
 import { equalJson, getKey, isJsonObject, type JsonObject, setKey } from "#lib/base/index.ts";
 import type { Environment, ProjectFileSystem, YamlPath, Project } from "../model.ts";
@@ -56,6 +57,7 @@ export interface LoadedProject {
   readonly withAllProfiles: Project;
   /** Whether a stored variable has supplied the host name of a route. */
   readonly hasStoredHosts: boolean;
+  readonly blanks: Blanks;
   readonly directory: string;
   readonly environment: Environment;
   /** Omits the stored variables, so it is safe to start a process with it. */
@@ -113,6 +115,7 @@ export function loadProject(request: LoadRequest): LoadedProject {
     project: withoutUnusedResources(project),
     withAllProfiles: whole,
     hasStoredHosts: loader.hasStoredHosts,
+    blanks: { texts: [...loader.blankTexts], names: Object.values(project.services).flatMap(unsetEnvironmentOf) },
     directory,
     environment,
     localEnvironment,
@@ -186,8 +189,12 @@ interface VariableUse {
 const depthMax = 32;
 const sections = ["services", "networks", "volumes", "secrets", "configs"] as const;
 
+const unsetEnvironmentOf = ({ environment = {} }: Project["services"][string]): readonly string[] =>
+  Object.keys(environment).filter((name) => environment[name] === null);
+
 class Loader {
   readonly warnings = new Set<string>();
+  readonly blankTexts = new Set<string>();
   readonly relativePaths = new Set<string>();
   readonly templates = new Map<string, readonly string[]>();
   readonly origins: VariableOrigins;
@@ -220,7 +227,8 @@ class Loader {
     };
     const onUnset = (name: string) =>
       void this.warnings.add(`the variable ${name} is not set, and defaults to an empty string`);
-    return guardBranches({ get, onUnset, budget: this.#budget }, isStored, this.origins.stored);
+    const onBlank = (text: string) => void this.blankTexts.add(text);
+    return guardBranches({ get, onUnset, onBlank, budget: this.#budget }, isStored, this.origins.stored);
   }
 
   rejectMisuse(name: string, at: YamlPath, notes: Diagnostics): void {

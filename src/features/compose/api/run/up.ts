@@ -45,6 +45,7 @@ import { includeInBackups } from "./backup-rules.ts";
 import { adaptToLiveClaim, findClassChanges } from "./claims.ts";
 import { type WaitCondition, evaluateWaitCondition, revisionOf } from "./conditions.ts";
 import { closedPortOf } from "./container-state.ts";
+import { findSplitVolumeRisks, imageMoveRisksOf } from "./data-risks.ts";
 import { pinProjectImages } from "./images.ts";
 import { isInUse, isPublic } from "./objects.ts";
 import {
@@ -102,9 +103,9 @@ export async function up(
   const operation = { handle, observer: new ProjectObserver(handle), before, timeoutSeconds: options.timeoutSeconds };
   const conversion = await complete(operation, given, options);
   for (const warning of conversion.warnings) if (!given.warnings.includes(warning)) handle.warn(warning);
-  const { state, names, plan, hostRisks } = await planUp(operation, conversion, options);
+  const { state, names, plan, clusterRisks } = await planUp(operation, conversion, options);
   const { acceptedRisks = [] } = options;
-  requireAccepted([...oneOffRisksOf(state, conversion, options), ...hostRisks], acceptedRisks);
+  requireAccepted([...oneOffRisksOf(state, conversion, options), ...clusterRisks], acceptedRisks);
   const failed: string[] = [];
   const outcome = await plan
     .apply(acceptedRisks, async (rollout) => {
@@ -133,8 +134,15 @@ export async function findUpRisks(
   return [
     ...findRisks(state, declaration),
     ...oneOffRisksOf(state, conversion, options),
-    ...(conversion.hasStoredHosts ? await findHostRisks(handle, declaration.applied, state.present) : []),
+    ...(await findClusterRisks(handle, conversion, { ...state, applied: declaration.applied })),
   ];
+}
+
+/** Returns the risks that depend on objects outside of the project. */
+async function findClusterRisks(...parameters: Parameters<typeof findSplitVolumeRisks>): Promise<readonly Risk[]> {
+  const [handle, { hasStoredHosts }, { applied, present }] = parameters;
+  const ofHosts = hasStoredHosts ? await findHostRisks(handle, applied, present) : [];
+  return [...ofHosts, ...(await findSplitVolumeRisks(...parameters))];
 }
 
 /** A one-off container is not part of a release, and may share data as in Docker. But it must find its service's data. */
@@ -176,7 +184,7 @@ export async function previewUp(
   options: UpOptions,
 ): Promise<UpPreview> {
   const before = await takeProjectSnapshot(handle);
-  const { plan, hostRisks } = await planUp({ handle, before }, conversion, options);
+  const { plan, clusterRisks } = await planUp({ handle, before }, conversion, options);
   const { changes, risks, edits } = plan;
   const running = before.workloads.filter((each) => !isServiceDown(before, each));
   const starts = options.services.filter((name) => !running.some((each) => composeServiceOf(each) === name));
@@ -187,7 +195,7 @@ export async function previewUp(
     if (isChanged || options.recreated?.includes(service) || restartsWithDependency(workload, [...starts, ...restarts]))
       restarts.push(service);
   });
-  return { changes, restarts, starts, risks: [...risks, ...hostRisks], edits };
+  return { changes, restarts, starts, risks: [...risks, ...clusterRisks], edits };
 }
 
 /** Checks the project against the cluster, and describes the release. Changes nothing. */
@@ -210,8 +218,8 @@ async function planUp(
     handle.warn(
       `the files remove a route of ${name} or change its protection; to apply that, run "agent compose up -d ${name}"`,
     );
-  const hostRisks = conversion.hasStoredHosts ? await findHostRisks(handle, declaration.applied, state.present) : [];
-  return { state, names, plan, hostRisks };
+  const objects = { ...state, applied: declaration.applied };
+  return { state, names, plan, clusterRisks: await findClusterRisks(handle, conversion, objects, handle.warn) };
 }
 
 /**
@@ -236,7 +244,8 @@ function servicesWithUnappliedProtection(
 }
 
 /** `names` are the services whose objects are applied. Pure. */
-function declare({ present, settings }: ApplicationState, conversion: ConvertedProject, options: UpOptions) {
+function declare(state: ApplicationState, conversion: ConvertedProject, options: UpOptions) {
+  const { present, settings } = state;
   const exists = (name: string) => present.some((each) => isWorkload(each) && composeServiceOf(each) === name);
   const updated = options.services.filter((name) => !(options.unchanged?.includes(name) && exists(name)));
   const names = [...updated, ...(options.prepared ?? [])];
@@ -247,11 +256,14 @@ function declare({ present, settings }: ApplicationState, conversion: ConvertedP
   // The other services still use the recorded checkout.
   const { hostCheckout } = composeAnnotations;
   const keepsCheckout = conversion.checkout === undefined || (isPartial && hostCheckout in settings.annotations);
+  const applied = objectsInApplyOrder(conversion, names)
+    .filter(isApplied)
+    .flatMap((each) => adaptToLiveClaim(each, present) ?? []);
   const declaration: Declaration = {
     ...options.source,
-    applied: objectsInApplyOrder(conversion, names)
-      .filter(isApplied)
-      .flatMap((each) => adaptToLiveClaim(each, present) ?? []),
+    applied,
+    risks: imageMoveRisksOf([...present, ...removedManifestsOf(state)], applied),
+    blanks: conversion.blanks,
     stale: staleObjects(conversion, present, options.orphans === "remove" ? [...updated, ...orphans] : updated),
     orphans: options.orphans === "remove" ? [] : orphans.map(toDnsLabel),
     disabled: conversion.disabled.map(toDnsLabel),
