@@ -267,6 +267,20 @@ describe("a pool that cannot be written", () => {
     expect(world.app("db").starts.filter(({ lost }) => lost > 0)).toEqual([]);
   });
 
+  test.each([
+    ["is full", { roomBytes: 200 * 2 ** 20 }, false],
+    ["is read-only", { isReadOnly: true }, true],
+  ])("and %s gets a new standby for one that is lost", async (_, fault, isRemoved) => {
+    await using world = await ReplicatedCluster.start(["db"]);
+    const { cluster, primary, standby } = world;
+    cluster.node(standby).kill();
+    Object.assign(world.disk(primary).pool, fault);
+    await cluster.clock.advance("30s");
+    if (isRemoved) await world.run(() => cluster.client.delete(resources.nodes, { name: standby }));
+    await cluster.clock.advance("3m");
+    expect((await world.statusOf("db"))!.standby).not.toBe(standby);
+  });
+
   test("is replaced as a standby within a minute, even if the volume is idle", async () => {
     await using world = await ReplicatedCluster.start(["db"]);
     const { client, clock } = world.cluster;

@@ -178,6 +178,22 @@ describe("the standby", () => {
   });
 });
 
+test("a replaced standby takes over again if the primary is lost and the new standby is removed", async () => {
+  await api.patch(nodes, "m1", readiness(false));
+  await api.remove(nodes, "m3");
+  await (await start({ phase: "Seeding", standby: "m3", formerStandby: "m2" })).reconcile(name);
+  expect((await statusOf()).standby).toBe("m2");
+});
+
+test("the failover of a deleted claim's volume spares the pod of a new claim with its name", async () => {
+  await api.patch(volumes, "data", { spec: { persistentVolumeReclaimPolicy: "Delete" } });
+  await api.patch(volumes, "data", { status: { phase: "Released" } });
+  const controller = await start({ phase: "Behind", standby: "m2" });
+  for (let step = 0; step < 2; step++) await controller.reconcile(name);
+  expect(localVolumeLocation(await api.get(volumes, "data"))).toStartWith("m2/");
+  expect((await api.get(pods, "db")).metadata.deletionTimestamp).toBeUndefined();
+});
+
 test("a fence that the primary has not confirmed is requested again at once", async () => {
   const controller = await start({ phase: "Seeding", standby: "m2" }, (line) =>
     line.endsWith("/fence") ? new Response("starting", { status: 500 }) : undefined,

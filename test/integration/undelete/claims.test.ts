@@ -167,14 +167,14 @@ test("a replicated claim that is deleted after its node was lost comes back from
   await site.until(async () => rewindsOf(await claim()).length === 1);
 });
 
-/** Deletes the replicated claim `db` while both its primary and its standby are down. */
-async function deleteWithBothDown(site: Site) {
+/** Deletes the replicated claim `db`, or its namespace, while both its primary and its standby are down. */
+async function deleteWithBothDown(site: Site, what = "pvc db -n shop") {
   await site.fill("shop", claimOf("db", "replicated"), "1,2,3");
   await site.cluster.clock.advance("1m");
   await site.must("delete pod db -n shop");
   const { spec, status } = (await site.client.list(volumeReplications, {})).items[0]!;
   for (const name of [status!.standby!, spec.nodeName]) await stopNode(site, name);
-  await site.must("delete pvc db -n shop");
+  await site.must(`delete ${what}`);
   await site.cluster.clock.advance("10m");
   return { primary: spec.nodeName, standby: status!.standby! };
 }
@@ -184,13 +184,36 @@ test("a replicated claim whose files are lost waits for a standby that is down",
   const { primary, standby } = await deleteWithBothDown(site);
   await site.must(`delete node ${primary}`);
   expect(await problemsOf(site)).toEqual(["DeletedVolumeAwaitsStandby"]);
-  expect((await site.run("undelete pvc db -n shop")).errors).toContain("waits for its standby");
+  expect(await site.must("undelete")).toMatch(/pvc\/db +AwaitsStandby/);
 
   site.cluster.node(standby).start();
   await site.cluster.clock.advance("5m");
   expect(await problemsOf(site)).toEqual([]);
   await site.must("undelete pvc db -n shop");
   expect(await site.readClaim("db")).toBe("1,2,3");
+});
+
+test.each(["pvc db -n shop", "namespace shop"])(
+  "%s comes back while its volume waits for its standby",
+  async (what) => {
+    await using site = await startSite({ workers: 2 });
+    const { primary, standby } = await deleteWithBothDown(site, what);
+    await site.must(`delete node ${primary}`);
+    expect(await site.run(`undelete ${what}`)).toMatchObject({ code: 0, errors: expect.stringContaining("standby") });
+    site.cluster.node(standby).start();
+    await site.cluster.clock.advance("5m");
+    expect(await problemsOf(site)).toEqual(["VolumeNodeLostWithStandby"]);
+    await site.must("volume restore db -n shop --standby --yes");
+    expect(await site.readClaim("db")).toBe("1,2,3");
+  },
+);
+
+test.each(["pvc shop/db", "namespace shop"])("%s is erased while its volume waits for its standby", async (what) => {
+  await using site = await startSite({ workers: 2 });
+  const { primary, standby } = await deleteWithBothDown(site, what.replace("shop/db", "db -n shop"));
+  expect((await site.run(`erase ${what} --yes`)).out).toContain(`except for its files on ${primary}`);
+  for (const name of [primary, standby]) site.cluster.node(name).start();
+  await site.until(() => [primary, standby].every((name) => !site.hasOnDisk("1,2,3", name)));
 });
 
 test.each(["its own files return", "the standby is removed", "its files would have expired"])(

@@ -45,7 +45,7 @@ export const localVolumeAnnotations = {
   restoredFrom: "local.kubun.dev/restored-from",
   /** On a replicated PersistentVolume: the node constraints of its last pods as JSON, which restrict its standby. */
   podConstraints: "local.kubun.dev/pod-constraints",
-  /** On a replicated PersistentVolume that `needsStandbyCopy`: `true`, once it is certain that no standby has one. */
+  /** On a replicated PersistentVolume that `needsStandbyCopy`: `true`, once no standby has one, or it is to be erased. */
   noStandbyCopy: "local.kubun.dev/no-standby-copy",
   /** On a claim: the restores that have replaced its files, one per line. Users remove it to acknowledge them. */
   rewinds: "local.kubun.dev/rewinds",
@@ -211,6 +211,8 @@ export function usesVolume(pod: Pod, volume: Draft<PersistentVolume>): boolean {
   const { metadata, spec, status } = pod;
   const { namespace, name } = volume.spec?.claimRef ?? {};
   if (metadata.namespace !== namespace || status?.phase === "Succeeded" || status?.phase === "Failed") return false;
+  // A pod that names a deleted claim means a later one.
+  if (volume.status?.phase === "Released") return false;
   const findNames = () =>
     new Set(
       spec?.volumes?.map((each) =>

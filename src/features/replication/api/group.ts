@@ -1,7 +1,6 @@
 /** Finds the volumes and pods of a VolumeReplication. Pure. */
 import {
   volumeHolderOf,
-  isBeingReclaimed,
   isLocalVolumeUsed,
   isMountOnlyPod,
   isReplicatedDirectory,
@@ -60,9 +59,7 @@ export function replicationGroupOf(
   return { members, pods: of.pods.filter((pod) => uses(pod, members)) };
 }
 
-/** A pod that names a deleted claim means a later one. */
-const uses = (pod: Pod, members: readonly Member[]): boolean =>
-  members.some(({ volume }) => !isBeingReclaimed(volume) && usesVolume(pod, volume));
+const uses = (pod: Pod, members: readonly Member[]): boolean => members.some(({ volume }) => usesVolume(pod, volume));
 
 /** Splits the group into the volumes that share a pod, directly or through others. Each set is copied and fails over as one. */
 export function setsOf({ members, pods }: ReplicationGroup): readonly ReplicationGroup[] {

@@ -68,7 +68,8 @@ const captured = v.object({
 });
 export type Captured = Infer<typeof captured>;
 
-const primaryState = v.object({ lineage: lineageSchema, poolFault: v.optional(v.string()) });
+/** `lineage` is absent while the pool cannot be read. */
+const primaryState = v.object({ lineage: v.optional(lineageSchema), poolFault: v.optional(v.string()) });
 export type PrimaryState = Infer<typeof primaryState>;
 
 const streamRequest = v.object({ name, directory: name, generation, parent: v.optional(generation) });

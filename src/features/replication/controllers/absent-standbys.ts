@@ -55,7 +55,7 @@ export async function readLineage(
   if (!copiesSetsSeparately(primary)) return {};
   if (!isResponding(primary)) return undefined;
   const state = await callKubelet(context, spec.nodeName, primaryRoutes.state, { name }).catch(() => undefined);
-  return state && state.poolFault === undefined ? { lineage: state.lineage } : undefined;
+  return state?.lineage && { lineage: state.lineage };
 }
 
 /** For a replication without volumes. Returns undefined if it can be deleted. */

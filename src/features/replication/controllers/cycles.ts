@@ -146,12 +146,12 @@ export class Cycles {
     return state;
   }
 
-  /** Returns the primary's lineage, unless its pool has a fault. */
+  /** Returns the primary's lineage, unless its pool cannot be read. */
   async probePrimary({ metadata }: Node, signal?: AbortSignal): Promise<Lineage | undefined> {
     const caller = { ...this.#context, ...(signal && { signal }) };
     const { lineage, poolFault } = await callKubelet(caller, metadata.name, primaryRoutes.state, { name: this.#name });
     this.poolFault = poolFault;
-    return poolFault === undefined ? lineage : undefined;
+    return lineage;
   }
 
   cancel(): void {

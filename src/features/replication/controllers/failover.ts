@@ -51,11 +51,12 @@ export class FailoverStarter {
     cycles.cancel();
     // The primary may be healthy. A transfer that finished later would replace the copy, and cancel the failover.
     const failure = await probeStandby(this.#context, cycles, { stopsTransfer: spec.promote === true });
-    if (failure) return waiting(() => failure);
     const copied = sets.filter((set) => cycles.copyOf(set));
     // The new standby cannot finish its first copy without the primary.
-    if (copied.length === 0 && isNodeReady(nodes.get(formerStandby ?? "")))
+    const isUseless = failure ? !nodes.get(cycles.standby) : copied.length === 0;
+    if (isUseless && isNodeReady(nodes.get(formerStandby ?? "")))
       return { status: { phase: "Waiting", standby: formerStandby }, requeueAfterMs: 0 };
+    if (failure) return waiting(() => failure);
     const { poolFault } = cycles.state!;
     if (poolFault !== undefined) return waiting(() => `${cycles.standby}: ${describeFailure(poolFault)}`);
     if (spec.promote) {
@@ -100,7 +101,7 @@ export class FailoverStarter {
   async considerRescue(view: ReplicationView, cycles: Cycles): Promise<ReplicationStep | undefined> {
     const lost = setsToRescue(this.#context, view);
     if (lost.length === 0 || this.#nowMs() - this.#begunMs < retryMs) return undefined;
-    if ((await probeStandby(this.#context, cycles)) !== undefined) return undefined;
+    if ((await probeStandby(this.#context, cycles)) ?? cycles.state!.poolFault) return undefined;
     const copied = lost.filter((set) => cycles.copyOf(set));
     if (copied.length === 0) return undefined;
     cycles.cancel();

@@ -57,9 +57,10 @@ export class Replicator {
   /** Returns the lineage that the standby can check its copy against once it is replaced, or undefined if that is unknown. */
   async #endCycles({ replication }: ReplicationView): ReturnType<typeof readLineage> {
     this.stop();
-    const { state, failure } = this.#cycles ?? {};
+    const { state, failure, standby } = this.#cycles!;
     const isEmpty = state !== undefined && !state.copy && !state.isReceiving && !failure?.isOfStandby;
-    return (await readLineage(this.#context, replication)) ?? (isEmpty ? replication.status : undefined);
+    const hasNothingToCheck = isEmpty || !this.#context.nodes.get(standby);
+    return (await readLineage(this.#context, replication)) ?? (hasNothingToCheck ? replication.status : undefined);
   }
 
   async #replicate(view: ReplicationView, primary: Node): Promise<ReplicationStep> {

@@ -5,9 +5,11 @@
 import { resourceReferences } from "#api/client/index.ts";
 import { localVolumeAnnotations, needsStandbyCopy } from "#api/index.ts";
 import { callKubelet } from "#api/kubelet/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
 import { standbyRoutes, standbysOf, type StandbyState, volumeCopyOf } from "../api/index.ts";
 import { otherHolderOf, type ReplicationGroup, unionOf } from "../api/group.ts";
 import type { ReplicationView, ReplicatorContext } from "./context.ts";
+import { copiesSetsSeparately } from "./cycles.ts";
 import { isResponding } from "./plan.ts";
 
 export function setsToRescue(
@@ -25,7 +27,9 @@ export function setsToRescue(
 export async function releaseUncopied(context: ReplicatorContext, view: ReplicationView): Promise<void> {
   const { members } = unionOf(setsToRescue(context, view));
   const standbys = standbysOf(view.replication).filter((each) => context.nodes.get(each));
-  if (members.length === 0 || !standbys.every((each) => isResponding(context.nodes.get(each)))) return;
+  // A node of 6773f193d responds before it has mounted its pool.
+  const canTell = (node: Node | undefined): boolean => isResponding(node) && copiesSetsSeparately(node);
+  if (members.length === 0 || !standbys.every((each) => canTell(context.nodes.get(each)))) return;
   const { name } = view.replication.metadata;
   const results = await Promise.allSettled(
     standbys.map((each) => callKubelet(context, each, standbyRoutes.state, { name })),

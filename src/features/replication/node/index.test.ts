@@ -76,6 +76,21 @@ test("an unused copy that cannot be deleted is a problem until a retry succeeds"
   expect([extension.problems!(), await host.list("/pool/received")]).toEqual([[], []]);
 });
 
+test("a standby does not say what it has before its kubelet has mounted the pool", async () => {
+  const host = createInMemoryKubeletHost();
+  const started = Promise.withResolvers<void>();
+  const pool = { paths: { root: "/pool" }, findDamaged: async () => [] };
+  const parts = { world: createFakeWorld(), host, pool, started: started.promise };
+  const standby = new Standby(parts as unknown as KubeletExtensionContext, {} as ReplicationHost);
+  const state = standby.state("shop.m1");
+  await parts.world.advance(1_000);
+  host.put(`/pool/received/shop.m1/db/${generation}/rows`, "");
+  const snapshots = [{ directory: "db", generation, sizeBytes: 1 }];
+  host.put("/pool/received/shop.m1/.manifest.json", JSON.stringify({ copyTime, snapshots }));
+  started.resolve();
+  expect((await state).copy?.copyTime).toBe(copyTime);
+});
+
 test("a copy is never missing or of unknown age while it is being replaced", async () => {
   const host = createInMemoryKubeletHost();
   const kubelet = { world: createFakeWorld(), host, pool: { paths: { root: "/pool" }, findDamaged: async () => [] } };

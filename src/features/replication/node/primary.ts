@@ -54,8 +54,8 @@ export class Primary {
   }
 
   async state(name: string): Promise<PrimaryState> {
-    const poolFault = this.#kubelet.pool.fault;
-    return { lineage: poolFault ? [] : [...(await this.#readLineage(name))], poolFault };
+    const { fault: poolFault, isReadable } = this.#kubelet.pool;
+    return { lineage: isReadable ? [...(await this.#readLineage(name))] : undefined, poolFault };
   }
 
   capture(request: CaptureRequest, signal: AbortSignal): Promise<Captured[]> {

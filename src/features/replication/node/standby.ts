@@ -50,6 +50,8 @@ export class Standby {
   }
 
   async state(name: string): Promise<StandbyState> {
+    // Until then, the pool may be an empty mount point.
+    await this.#kubelet.started;
     const poolFault = this.#kubelet.pool.fault;
     // Anyone who may read statistics chooses the name, so it gets no entry.
     const state = await (this.#replicas.get(name) ?? this.#newReplica(name)).state();

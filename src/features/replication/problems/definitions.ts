@@ -32,7 +32,7 @@ export const replicationProblemDefinitions = {
     severity: "warning",
     what: "The files of the deleted claim {claim} are lost on {node}, so its volume waits for the copy on its standby {standby}.",
     remedy:
-      "Bring back either node, with a pool that works. The claim can then be undeleted. To give the copy up, remove the standby's node for good.",
+      'Bring back either node, with a pool that works. If you do not need the files, run "agent erase pvc {claim}".',
   },
   StandbyCopyNotSetAside: {
     severity: "warning",

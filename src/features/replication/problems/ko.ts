@@ -25,7 +25,7 @@ export const replicationProblemsKorean: Readonly<Record<keyof typeof replication
   DeletedVolumeAwaitsStandby: {
     what: "삭제된 클레임 {claim}의 파일을 {node} 노드에서 잃어, 볼륨이 대기 노드 {standby}의 사본을 기다립니다.",
     remedy:
-      "두 노드 중 하나를 풀이 정상인 상태로 되살리면 클레임의 삭제를 취소할 수 있습니다. 사본을 포기하려면 대기 노드를 완전히 제거하세요.",
+      '두 노드 중 하나를 풀이 정상인 상태로 되살리세요. 파일이 필요 없다면 "agent erase pvc {claim}" 명령을 실행하세요.',
   },
   StandbyCopyNotSetAside: {
     what: "볼륨이 복원되었습니다. 이전 대기 노드에 더 새로운 파일이 있을 수 있지만, 아직 따로 보관하지 못했습니다.",

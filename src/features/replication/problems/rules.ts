@@ -1,5 +1,5 @@
 /** Reports replicated volumes that would not survive the loss of their node. */
-import type { RuleContext } from "#api/problems/index.ts";
+import type { CoreClusterState, RuleContext } from "#api/problems/index.ts";
 import {
   isBeingReclaimed,
   isLocalVolumeUsed,
@@ -8,6 +8,7 @@ import {
   needsStandbyCopy,
   volumeHolderOf,
 } from "#api/index.ts";
+import type { PersistentVolume } from "#api/types/core.v1.ts";
 import { lostDirectoriesOn } from "../api/lost-files.ts";
 import {
   replicationFor,
@@ -49,18 +50,23 @@ export function* replicationProblems(state: ReplicationState, context: RuleConte
   }
 }
 
+/** Reports whether a deleted claim's volume has lost its files, and has not begun to fail over. */
+export function awaitsStandby(volume: PersistentVolume, { nodes, localVolumeInventories }: CoreClusterState): boolean {
+  if (!isBeingReclaimed(volume) || volumeHolderOf(volume)) return false;
+  const isOfPrimary = ({ metadata }: LiveObject): boolean => metadata.name === localVolumeNodeOf(volume);
+  return needsStandbyCopy(volume, nodes?.find(isOfPrimary), localVolumeInventories?.find(isOfPrimary));
+}
+
 function* waitingDeletions(
-  { persistentVolumes = [], nodes, localVolumeInventories }: ReplicationState,
+  state: ReplicationState,
   replications: ReadonlyMap<string, VolumeReplication>,
   context: RuleContext,
 ): Iterable<ReplicationFinding> {
-  for (const volume of persistentVolumes.filter(isBeingReclaimed)) {
+  for (const volume of state.persistentVolumes?.filter((each) => awaitsStandby(each, state)) ?? []) {
     const replication = replications.get(replicationNameOfVolume(volume) ?? "");
     const since = volume.status?.lastPhaseTransitionTime;
     if (replication === undefined || !context.isOverdue(since)) continue;
     const node = replication.spec.nodeName;
-    const isOfPrimary = ({ metadata }: LiveObject): boolean => metadata.name === node;
-    if (!needsStandbyCopy(volume, nodes?.find(isOfPrimary), localVolumeInventories?.find(isOfPrimary))) continue;
     const { namespace, name } = volume.spec.claimRef!;
     yield {
       code: "DeletedVolumeAwaitsStandby",

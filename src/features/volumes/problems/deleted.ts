@@ -12,8 +12,9 @@ import {
 } from "#api/index.ts";
 import type { CoreClusterState } from "#api/problems/index.ts";
 import type { PersistentVolume } from "#api/types/core.v1.ts";
+import { awaitsStandby } from "#features/replication/problems/rules.ts";
 
-/** A deleted claim that has left a DeletedClaim, or a volume with the reclaim policy `Retain`. */
+/** A deleted claim that has left a DeletedClaim, or a volume that is retained or waits for its standby. */
 export interface FormerClaim extends SavedClaim {
   /** The UID that its volume had. */
   readonly id: string;
@@ -21,10 +22,10 @@ export interface FormerClaim extends SavedClaim {
   /** `NODE/DIRECTORY`. Undefined unless the volume is local. */
   readonly location: string | undefined;
   readonly deletionTime: string;
-  /** Undefined for a retained volume. */
+  /** Undefined while the volume exists. */
   readonly record: DeletedClaim | undefined;
   /** `NodeDown`: the node had the files when it last reported. `Gone`: they have left it early. */
-  readonly files: "Kept" | "NodeDown" | "NodeRemoved" | "Gone" | "Erasing";
+  readonly files: "Kept" | "NodeDown" | "AwaitsStandby" | "NodeRemoved" | "Gone" | "Erasing";
 }
 
 /** Returns the latest first. Leaves out those whose files another volume has. */
@@ -42,7 +43,8 @@ export function formerClaimsOf(state: CoreClusterState): readonly FormerClaim[] 
     const files = deletionTimestamp ? "Erasing" : filesOf(volume, location);
     return [{ id, claim, namespaceUid, volume, location, deletionTime, record, files }];
   });
-  const retained = persistentVolumes.filter(isRetained).map((volume): FormerClaim => {
+  const released = persistentVolumes.filter((each) => isRetained(each) || awaitsStandby(each, state));
+  const remaining = released.map((volume): FormerClaim => {
     const namespace = namespaces.find(({ metadata }) => metadata.name === volume.spec.claimRef?.namespace);
     const location = isLocalVolume(volume) ? volumeRecordOf(volume).current : undefined;
     return {
@@ -52,13 +54,13 @@ export function formerClaimsOf(state: CoreClusterState): readonly FormerClaim[] 
       location,
       deletionTime: volume.status?.lastPhaseTransitionTime ?? volume.metadata.creationTimestamp!,
       record: undefined,
-      files: location === undefined ? "Kept" : filesOf(volume, location),
+      files: location === undefined ? "Kept" : isRetained(volume) ? filesOf(volume, location) : "AwaitsStandby",
     };
   });
-  return [...deleted, ...retained].toSorted((a, b) => b.deletionTime.localeCompare(a.deletionTime));
+  return [...deleted, ...remaining].toSorted((a, b) => b.deletionTime.localeCompare(a.deletionTime));
 }
 
-export const hasFiles = ({ files }: FormerClaim): boolean => files === "Kept" || files === "NodeDown";
+export const hasFiles = ({ files }: FormerClaim): boolean => ["Kept", "NodeDown", "AwaitsStandby"].includes(files);
 
 const isRetained = ({ metadata, spec, status }: PersistentVolume): boolean =>
   status?.phase === "Released" && spec.persistentVolumeReclaimPolicy === "Retain" && !metadata.deletionTimestamp;

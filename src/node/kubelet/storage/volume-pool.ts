@@ -39,7 +39,7 @@ export interface PoolCheck {
 /** What the kubelet's extensions may do with the pool. */
 export type SharedVolumePool = Pick<
   VolumePool,
-  "open" | "paths" | "reserve" | "fault" | "damaged" | "findDamaged" | "scrub"
+  "open" | "paths" | "reserve" | "fault" | "isReadable" | "damaged" | "findDamaged" | "scrub"
 >;
 
 /** An image must grow faster than pods write. */
@@ -100,6 +100,11 @@ export class VolumePool {
   get fault(): string | undefined {
     const fault = this.#fault;
     return fault && describePoolFault(fault);
+  }
+
+  /** False if the pool's files may be missing, outdated or slow to read. */
+  get isReadable(): boolean {
+    return (this.#fault?.type ?? "full") === "full";
   }
 
   /** The subvolumes that have unreadable files. It takes a few seconds to notice new and deleted ones. */

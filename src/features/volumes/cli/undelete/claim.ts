@@ -79,7 +79,7 @@ export async function planClaim(
       if (!(await returnVolume(io, client, former, claim))) throw lost("Gone");
       await awaitBound(io, client, namespace, [name]);
       print({ text: `persistentvolumeclaim/${name} is back, with its files\n`, data });
-      if (former.files === "NodeDown") io.error(`Warning: its files ${describeFiles(former)}\n`);
+      if (former.files !== "Kept") io.error(`Warning: its files ${describeFiles(former)}\n`);
       return 0;
     },
   };

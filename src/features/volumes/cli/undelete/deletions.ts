@@ -5,10 +5,8 @@ import {
   deletedClaims,
   type DeletedNamespace,
   deletedNamespaces,
-  isBeingReclaimed,
   isLocalVolume,
   isReason,
-  isReplicatedVolume,
   localVolumeInventories,
 } from "#api/index.ts";
 import { localTimestampOf } from "#api/problems/index.ts";
@@ -19,6 +17,9 @@ import { type Io, UsageError } from "#cli/index.ts";
 import { type FormerClaim, formerClaimsOf } from "../../problems/deleted.ts";
 
 const { namespaces: namespaceResource, nodes, persistentVolumeClaims, persistentVolumes } = resourceReferences;
+
+/** A standby that is up begins the failover of a volume with lost files well within this time. */
+const standbyMsMax = 10_000;
 
 /** The deleted claims and namespaces are in order, the latest first. */
 export interface Deletions {
@@ -79,11 +80,20 @@ export async function readDeletions(client: Client): Promise<Deletions> {
 
 /** Waits until a deletion of the target has finished. `agent delete` returns before the volumes are released. */
 export async function readSettledDeletions(io: Io, client: Client, target: Target): Promise<Deletions> {
+  const startMs = io.clock.monotonicMs();
+  const findStep = (deletions: Deletions) => {
+    const isLate = io.clock.monotonicMs() - startMs >= standbyMsMax;
+    const waiting = new Set(
+      deletions.claims.flatMap(({ id, files }) => (isLate && files === "AwaitsStandby" ? id : [])),
+    );
+    const volumes = deletions.volumes.filter(({ metadata }) => !waiting.has(metadata.uid));
+    return findPendingStep(client, target, { ...deletions, volumes });
+  };
   const deletions = await readDeletions(client);
-  if ((await findPendingStep(client, target, deletions)) === undefined) return deletions;
+  if ((await findStep(deletions)) === undefined) return deletions;
   await awaitResult(io, {
     activity: "waiting until the deletion has finished",
-    read: async () => findPendingStep(client, target, await readDeletions(client)),
+    read: async () => findStep(await readDeletions(client)),
     pendingOf: (step) => step,
     stallMsMax: 2 * 60_000,
     advice: "A deletion cannot be stopped halfway. Let it finish, and run this command again.",
@@ -103,10 +113,7 @@ async function findPendingStep(client: Client, { namespace, claim: name }: Targe
     if (claims.some((claim) => claim.metadata.uid === claimRef.uid)) return false;
     return policy === "Retain" ? volume.status?.phase !== "Released" : isLocalVolume(volume);
   });
-  if (releasing === undefined) return undefined;
-  const mayWait = isReplicatedVolume(releasing) && isBeingReclaimed(releasing);
-  const hint = mayWait ? '; "agent status" says if it waits for its standby' : "";
-  return `the volume ${releasing.metadata.name} is being released${hint}`;
+  return releasing && `the volume ${releasing.metadata.name} is being released`;
 }
 
 /** An ID may be abbreviated. Without one, every deletion matches. */

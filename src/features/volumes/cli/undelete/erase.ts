@@ -1,7 +1,15 @@
 import { type Client, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
-import { type DeletedClaim, deletedClaims, deletedNamespaces, isNodeReady, keyOf, parseLocation } from "#api/index.ts";
+import {
+  deletedClaims,
+  deletedNamespaces,
+  isNodeReady,
+  keyOf,
+  localVolumeAnnotations,
+  parseLocation,
+} from "#api/index.ts";
 import { awaitResult, openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, type Plan, UsageError } from "#cli/index.ts";
+import type { FormerClaim } from "../../problems/deleted.ts";
 import { isClaimOf, matchesId, parseTarget, readSettledDeletions } from "./deletions.ts";
 
 const syntax = defineCommand(
@@ -19,15 +27,20 @@ export const eraseCommand = syntax.plans(planErase);
 async function planErase(io: Io, words: readonly string[], options: OptionsOf<typeof syntax>): Promise<Plan> {
   const { client, namespace: usualNamespace } = await openSession(io, options);
   const target = parseTarget(words, usualNamespace);
-  const { claimRecords, namespaces: saved, liveNamespaces } = await readSettledDeletions(io, client, target);
+  const deletions = await readSettledDeletions(io, client, target);
+  const { claimRecords, namespaces: saved, liveNamespaces } = deletions;
   const isNamespace = target.claim === undefined;
   const liveUid = liveNamespaces.get(target.namespace)?.metadata.uid;
   const namespaces = saved.filter(
     ({ metadata, spec }) => isNamespace && spec.namespace === target.namespace && matchesId(metadata.name, options.id),
   );
-  const claims = claimRecords.filter(({ metadata, spec, spec: { namespaceUid = "" } }) => {
-    const isChosen = matchesId(isNamespace ? namespaceUid : metadata.name, options.id);
-    return isClaimOf(spec, target) && isChosen && !(isNamespace && namespaceUid === liveUid);
+  const waiting = deletions.claims.filter(({ files }) => files === "AwaitsStandby");
+  const claims = [
+    ...claimRecords.map(({ metadata, spec }) => ({ ...spec, id: metadata.name })),
+    ...waiting.map((each) => ({ ...each, directories: [each.location!] })),
+  ].filter(({ id, claim, namespaceUid = "" }) => {
+    const isChosen = matchesId(isNamespace ? namespaceUid : id, options.id);
+    return isClaimOf({ claim }, target) && isChosen && !(isNamespace && namespaceUid === liveUid);
   });
   const what = isNamespace ? `namespace ${target.namespace}` : `claim ${target.claim} in ${target.namespace}`;
   if (namespaces.length + claims.length === 0) {
@@ -38,22 +51,23 @@ async function planErase(io: Io, words: readonly string[], options: OptionsOf<ty
 
   const data = {
     namespaces: namespaces.map(({ metadata }) => metadata.name),
-    directories: claims.flatMap(({ spec }) => spec.directories),
+    directories: claims.flatMap(({ directories }) => directories),
   };
   const lines = [
     ...(namespaces.length > 0 ? ["its saved objects and its own images"] : []),
-    ...claims.map(({ spec }) => `the files of ${keyOf(spec.claim)} in ${spec.directories.join(", ")}`),
+    ...claims.map(({ claim, directories }) => `the files of ${keyOf(claim)} in ${directories.join(", ")}`),
   ];
   const text = `This permanently erases what is kept of the deleted ${what}:\n${lines.map((each) => `  ${each}\n`).join("")}`;
   return {
     interaction: "confirm",
     describe: () => ({ text, data }),
     async apply(print) {
-      for (const { metadata } of claims)
-        await undefinedIfNotFound(client.delete(deletedClaims, { name: metadata.name }));
+      const ids = new Set(claims.map(({ id }) => id));
+      for (const each of waiting.filter(({ id }) => ids.has(id))) await giveUpStandbyCopy(io, client, each);
+      for (const name of ids) await undefinedIfNotFound(client.delete(deletedClaims, { name }));
       for (const { metadata } of namespaces)
         await undefinedIfNotFound(client.delete(deletedNamespaces, { name: metadata.name }));
-      const pendingNodes = await awaitErasure(io, client, claims);
+      const pendingNodes = await awaitErasure(io, client, ids);
       const outcome =
         pendingNodes.length > 0
           ? `, except for its files on ${pendingNodes.join(", ")}, which are erased when the node is ready again`
@@ -64,15 +78,29 @@ async function planErase(io: Io, words: readonly string[], options: OptionsOf<ty
   };
 }
 
+/** Resolves once a DeletedClaim has replaced the volume. */
+async function giveUpStandbyCopy(io: Io, client: Client, { id: uid, volume }: FormerClaim): Promise<void> {
+  const { persistentVolumes } = resourceReferences;
+  const { name } = volume.metadata;
+  const patch = { metadata: { uid, annotations: { [localVolumeAnnotations.noStandbyCopy]: "true" } } };
+  await undefinedIfNotFound(client.patch(persistentVolumes, { name }, patch, { type: "merge" }));
+  await awaitResult(io, {
+    activity: "releasing the volume",
+    read: () => undefinedIfNotFound(client.get(persistentVolumes, { name })),
+    pendingOf: (latest) => latest && `the volume ${name} is being released`,
+    stallMsMax: 2 * 60_000,
+    advice: "Run this command again.",
+  });
+}
+
 /** Returns the nodes that are down, and still have files. */
-async function awaitErasure(io: Io, client: Client, claims: readonly DeletedClaim[]): Promise<readonly string[]> {
-  const uids = new Set(claims.map(({ metadata }) => metadata.uid));
+async function awaitErasure(io: Io, client: Client, ids: ReadonlySet<string>): Promise<readonly string[]> {
   async function read() {
     const { items: nodes } = await client.list(resourceReferences.nodes, {});
     const down = new Set(nodes.filter((node) => !isNodeReady(node)).map(({ metadata }) => metadata.name));
     const { items } = await client.list(deletedClaims, {});
     return items
-      .filter(({ metadata }) => uids.has(metadata.uid))
+      .filter(({ metadata }) => ids.has(metadata.name))
       .map(({ spec, status }) => ({
         step: `erasing ${spec.directories.join(", ")}${status?.error ? `: ${status.error}` : ""}`,
         downNodes: spec.directories.map((each) => parseLocation(each).nodeName).filter((name) => down.has(name)),

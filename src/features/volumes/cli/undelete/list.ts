@@ -10,7 +10,7 @@ interface DeletionRow {
   readonly name: string;
   readonly id: string;
   readonly deletionTime: string;
-  /** Absent for a retained volume, which never expires. */
+  /** Absent for a retained volume, which never expires, and for one that awaits its standby. */
   readonly expirationTime: string | undefined;
   readonly state: string;
 }
@@ -44,7 +44,7 @@ export function listDeletions({ namespaces, claims }: Deletions, selected: strin
     `${kind === "Namespace" ? "namespace" : "pvc"}/${name}`,
     state,
     formatMinute(deletionTime),
-    expirationTime === undefined ? "never" : formatMinute(expirationTime),
+    expirationTime === undefined ? (state === "AwaitsStandby" ? "-" : "never") : formatMinute(expirationTime),
     shortIdOf(id),
   ]);
   const text = formatTable(["NAMESPACE", "NAME", "STATE", "DELETED", "EXPIRES", "ID"], rows);

@@ -78,7 +78,7 @@ export async function planNamespace(io: Io, client: Client, wanted: NamespaceToU
       const access = restored.created.flatMap((each) => describeRestoredAccess(each.wanted) ?? []);
       const warnings = [
         ...kept.flatMap(({ name: claim, former }) =>
-          former!.files === "NodeDown" ? `the files of the claim ${claim} ${describeFiles(former!)}` : [],
+          former!.files !== "Kept" ? `the files of the claim ${claim} ${describeFiles(former!)}` : [],
         ),
         ...access,
       ];
