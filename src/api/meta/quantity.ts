@@ -3,7 +3,6 @@
  * form, which the API stores, uses the largest suffix that needs no fraction.
  */
 import { lookupTable } from "#lib/base/index.ts";
-import { Cache } from "#lib/cache/index.ts";
 
 export type QuantityFormat = "DecimalSI" | "BinarySI" | "DecimalExponent";
 
@@ -50,13 +49,9 @@ export function parseQuantity(text: string | number): Quantity {
   return quantity;
 }
 
-/** Caches parsed quantities, because most pods use the same few. */
-const parsed = /* @__PURE__ */ new Cache<string | number, Quantity>({
-  name: "quantities",
-  bytesMax: 256 * 1024,
-  ageMs: 10 * 60_000,
-  bytesOf: () => 100,
-});
+/** Most pods use the same few quantities. A `Cache` would add its library to the dashboard's first load. */
+const parsed = /* @__PURE__ */ new Map<string | number, Quantity>();
+const parsedCountMax = 1_024;
 
 /** Maximum quantity length. Arithmetic on a megabyte of digits would take seconds. */
 const textLengthMax = 1_024;
@@ -66,7 +61,10 @@ export function tryParseQuantity(text: string | number): Quantity | undefined {
   const found = parsed.get(text);
   if (found) return found;
   const quantity = readQuantity(String(text));
-  if (quantity) parsed.set(text, quantity);
+  // The canonical form is short, and no slice that would retain a whole request.
+  const key = quantity && formatQuantity(quantity);
+  if (parsed.size === parsedCountMax) parsed.clear();
+  if (key === text) parsed.set(key, quantity!);
   return quantity;
 }
 
