@@ -1,5 +1,6 @@
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
+import { PodWorkers } from "#node/kubelet/pod/pod-workers.ts";
 import { nodeName, startKubelet } from "./harness.ts";
 import { diagnosesText } from "../../support/problems.ts";
 
@@ -147,6 +148,25 @@ describe("a pod", () => {
     await t.untilPhase("web", "Running");
     await t.kubelet.stop();
     await t.client.delete(resourceReferences.pods, { name: "web", namespace: "default" }, { gracePeriodSeconds: 0 });
+    await t.restart();
+    await t.eventually(async () => (await t.runtime.listSandboxes()).length === 0);
+    expect(await t.host.list("/var/lib/kubelet/pods")).toEqual([]);
+  });
+
+  test("that has no status yet, and is deleted while the kubelet starts, is removed from the node", async () => {
+    await using t = await startKubelet();
+    const web = { name: "web", namespace: "default" };
+    await t.createPod("web", {});
+    await t.untilPhase("web", "Running");
+    await t.kubelet.stop();
+    const patch = { status: { startTime: null } };
+    await t.client.patch(resourceReferences.pods, web, patch, { type: "merge", subresource: "status" });
+    const { removeOrphans } = PodWorkers.prototype;
+    using _ = spyOn(PodWorkers.prototype, "removeOrphans").mockImplementationOnce(async function (this: PodWorkers, known) {
+      await t.client.delete(resourceReferences.pods, web, { gracePeriodSeconds: 0 });
+      await t.eventually(() => t.kubelet.pods().length === 0);
+      await removeOrphans.call(this, known);
+    });
     await t.restart();
     await t.eventually(async () => (await t.runtime.listSandboxes()).length === 0);
     expect(await t.host.list("/var/lib/kubelet/pods")).toEqual([]);

@@ -239,7 +239,12 @@ async function followPods(
   // Restore previously admitted pods first. New pods get the remaining capacity.
   const admitted = listed().filter(({ status }) => status?.startTime);
   await workers.restore(admitted.filter(({ metadata }) => !workers.get(metadata.uid)));
-  await workers.removeOrphans(uids());
+  let known: ReadonlySet<string>;
+  // A pod that is deleted meanwhile gets no worker, but may have a sandbox.
+  do {
+    known = uids();
+    await workers.removeOrphans(known);
+  } while (!known.isSubsetOf(uids()));
   const present = uids();
   for (const { metadata } of admitted) if (!present.has(metadata.uid)) workers.remove(metadata.uid);
 
