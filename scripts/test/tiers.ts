@@ -102,7 +102,8 @@ export const tierRules: readonly Row[] = [
   ["test/upgrade/unreleased", "full", "binary", "unreleased commits", "fast restic", "applications", "skopeo"],
   ["test/upgrade/*", "full", "binary", "released commits", "fast restic", "applications", "skopeo"],
   ["test/e2e/traefik", "full", "binary", "traefik", "curl", "iproute2"],
-  ["test/e2e/npm-install", "full", "binary", "npm cache"],
+  // Its builds would starve the other tests, and run out of time themselves.
+  ["test/e2e/npm-install", "full", "alone", "npm cache"],
   ["test/e2e/reboot", "full", "binary"],
   ["test/e2e/upgrade-paths", "full", "binary", "future release", "released commits"],
   ["test/e2e/upgrade-{roll,volumes}", "full", "binary", "btrfs", "released commits"],

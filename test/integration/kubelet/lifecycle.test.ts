@@ -162,7 +162,10 @@ describe("a pod", () => {
     const patch = { status: { startTime: null } };
     await t.client.patch(resourceReferences.pods, web, patch, { type: "merge", subresource: "status" });
     const { removeOrphans } = PodWorkers.prototype;
-    using _ = spyOn(PodWorkers.prototype, "removeOrphans").mockImplementationOnce(async function (this: PodWorkers, known) {
+    using _ = spyOn(PodWorkers.prototype, "removeOrphans").mockImplementationOnce(async function (
+      this: PodWorkers,
+      known,
+    ) {
       await t.client.delete(resourceReferences.pods, web, { gracePeriodSeconds: 0 });
       await t.eventually(() => t.kubelet.pods().length === 0);
       await removeOrphans.call(this, known);

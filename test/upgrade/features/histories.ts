@@ -73,8 +73,8 @@ export const logArchive = defineFeature({
 const untilOnTimeline = (site: Site) =>
   until("the timeline has the release", async () => {
     const { stdout } = await site.run([site.first.binary, ..."status --history --since 1h -o json".split(" ")]);
-    const { entries } = JSON.parse(stdout) as { entries: object[] };
-    return entries.find((entry) => JSON.stringify(entry).includes("milestone"));
+    const { entries } = JSON.parse(stdout) as { entries: { status?: string }[] };
+    return entries.find((entry) => entry.status !== "Deploying" && JSON.stringify(entry).includes("milestone"));
   });
 
 export const timeline = defineFeature({

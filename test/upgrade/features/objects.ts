@@ -51,9 +51,13 @@ export const objects = defineFeature({
     const present = await readContents(site);
     // A restore may move a volume to another node.
     const isKept = (id: string) => source !== "backup" || !id.startsWith("PersistentVolume");
+    // kubun may renew a host's certificate at any time. The applications' features check that the old CA verifies it.
+    const issued = (await site.list("secrets -A")).filter(({ metadata }) => metadata.annotations?.["kubun.dev/issuer"]);
+    const anyPair = { data: { "tls.crt": expect.any(String), "tls.key": expect.any(String) } };
+    const renewed = new Map(issued.map((each) => [idOf(each), anyPair]));
     const expected = Object.entries(recorded).filter(([id]) => isKept(id));
     expect(expected.map(([id]) => id).filter((id) => !present[id])).toEqual([]);
-    for (const [id, content] of expected) expect(present[id], id).toMatchObject(content);
+    for (const [id, content] of expected) expect(present[id], id).toMatchObject({ ...content, ...renewed.get(id) });
     expect(await findUnknownKeys(site)).toEqual([]);
   },
 });
