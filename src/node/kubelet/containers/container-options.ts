@@ -112,7 +112,7 @@ function differencesOfImage(
 
 /** Returns the message for the option `inspectImage`. Its size is limited, because the image is untrusted. */
 export function describeImage(
-  { volumes = [], healthcheck, repoDigests }: ImageStatus,
+  { volumes = [], tcpPorts = [], healthcheck, repoDigests }: ImageStatus,
   name: string,
   features: ContainerOptionsInput["features"],
 ): string {
@@ -121,6 +121,7 @@ export function describeImage(
   return JSON.stringify({
     volumes: paths,
     hasHealthcheck: healthcheck !== undefined,
+    port: tcpPorts.length === 1 ? tcpPorts[0] : undefined,
     digest: repoDigests.findLast((each) => repositoryOf(each) === repositoryOf(name))?.split("@")[1],
     // Docker and CRI runtimes can report a digest for a local build, which no registry has.
     mayBeLocal: !features.imageOverrides,

@@ -26,6 +26,8 @@ export interface ImageInfo {
   /** The `VOLUME` paths. */
   readonly volumes: readonly string[];
   readonly hasHealthcheck: boolean;
+  /** The TCP port of `EXPOSE`, if there is exactly one. */
+  readonly port?: number | undefined;
 }
 
 /** The name of the first claim for an anonymous volume. Later claims add `-2`, `-3` and so on. */
@@ -77,7 +79,7 @@ const imageVolumesMax = 20;
 /** Returns undefined unless `text` is valid. Normalizes the paths, and omits those that cannot be volumes. */
 export function parseImageInfo(text: string | undefined): ImageInfo | undefined {
   try {
-    const { image, volumes, hasHealthcheck } = JSON.parse(text ?? "") as ImageInfo;
+    const { image, volumes, hasHealthcheck, port } = JSON.parse(text ?? "") as ImageInfo;
     const paths = volumes
       .map((path) => `/${path.split("/").filter(Boolean).join("/")}`)
       .filter((path) => !/^\/((proc|sys|dev)(\/|$)|$)|\/\.\.?(\/|$)/.test(path));
@@ -85,6 +87,7 @@ export function parseImageInfo(text: string | undefined): ImageInfo | undefined 
       image,
       volumes: [...new Set(paths)].slice(0, imageVolumesMax),
       hasHealthcheck: hasHealthcheck === true,
+      port: Number.isInteger(port) ? port : undefined,
     };
   } catch {
     return undefined;

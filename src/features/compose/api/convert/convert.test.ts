@@ -140,6 +140,18 @@ describe("storage", () => {
     expect(container.volumeMounts!.map(({ mountPath }) => mountPath)).toEqual(["/db", "/cache"]);
   });
 
+  test.each([
+    ["x-kubun: {host: a.test}", 8000],
+    ["labels: {traefik.http.routers.a.rule: 'Host(`a.test`)'}", 8000],
+    ["x-kubun: {host: a.test}, expose: [3000]", 3000],
+    ["x-kubun: {host: a.test, port: 80}", 80],
+  ])("with an image that exposes only 8000, the route of {%s} leads to %d", (keys, port) => {
+    const imageInfo = new Map([["web", { image: "a", volumes: [], hasHealthcheck: false, port: 8000 }]]);
+    expect(convertTestProject(fileOf(keys), { imageInfo }).get("Service/web-http")).toMatchObject({
+      spec: { ports: [{ port }] },
+    });
+  });
+
   test("with a remote client, a small bind-mounted file is copied and a missing path is rejected", () => {
     expect(
       web(fileOf("volumes: ['./a.conf:/a:ro']"), { nodes }, { "a.conf": "x" }).pod.volumes![0]!.secret,

@@ -111,6 +111,6 @@ export interface LabeledService {
   /** All names by which other containers reach it, in lowercase. */
   readonly hostNames: readonly string[];
   readonly labels: ProxyLabels;
-  /** The container's declared TCP ports, in the order of the file. */
+  /** The TCP ports in the order of the file, or else the image's only port, or else 80. */
   readonly ports: readonly number[];
 }

@@ -6,7 +6,7 @@ import type { Ingress } from "#api/types/networking.v1.ts";
 import { encodeSecretText } from "#api/application/index.ts";
 import { shortHash, toDnsLabel } from "../names.ts";
 import { caddyRoutes } from "./caddy-labels.ts";
-import { omitEmptyFields, type ServiceContext, serviceMetadata } from "./context.ts";
+import { omitEmptyFields, type ServiceContext, serviceImageInfo, serviceMetadata } from "./context.ts";
 import { newServiceObject, serviceHostNamesOf } from "./network.ts";
 import {
   type LabeledService,
@@ -66,7 +66,7 @@ function labeledServiceOf(context: ServiceContext): LabeledService {
   ];
   return {
     name,
-    ports,
+    ports: ports.length > 0 ? ports : [serviceImageInfo(context)?.port ?? 80],
     hostNames: serviceHostNamesOf(context),
     labels: new ProxyLabels({ ...service.deploy?.labels, ...service.labels }),
   };
@@ -75,7 +75,7 @@ function labeledServiceOf(context: ServiceContext): LabeledService {
 /** They have the lowest priority, so that they never bypass the protection in a label. */
 function ownRoutes(context: ServiceContext): readonly LabelRoute[] {
   const { name: service, extension, notes, at } = context;
-  const backend = { service, port: String(extension.port || (labeledServiceOf(context).ports[0] ?? 80)) };
+  const backend = { service, port: String(extension.port || labeledServiceOf(context).ports[0]) };
   const common = {
     proxy: "kubun",
     service,

@@ -124,7 +124,7 @@ function backendOf(given: string | undefined, { project, own, services }: Scope)
   if (other) return `kubun has no equivalent of traefik.http.services.${name}.${other}`;
   return {
     service: owner.name,
-    port: settings.get("loadbalancer.server.port") || String(owner.ports.length > 0 ? Math.min(...owner.ports) : 80),
+    port: settings.get("loadbalancer.server.port") || String(Math.min(...owner.ports)),
     isTls: settings.get("loadbalancer.server.scheme") === "https",
   };
 }
