@@ -280,7 +280,7 @@ const featureDirectories: Record<string, FeatureDirectory> = {
   controllers: {
     host: "control/controllers",
     layers: ["control/scheduler", "lib/netlink"],
-    imports: ["api", "restic", "acme"],
+    imports: ["api", "problems", "restic", "acme"],
   },
   node: { host: "node/kubelet", imports: ["api", "restic"] },
   proxy: { host: "node/proxy", layers: ["node/egress", "lib/cache"], imports: ["api", "acme"] },

@@ -112,6 +112,14 @@ const handlers: readonly Deputy[] = [
 
 const controllers: readonly Deputy[] = [
   {
+    trigger: "A user creates a ReleaseRequest.",
+    action: "Writes the release's record, annotates a partly deployed workload, and requests the release's routes.",
+    check:
+      "Everything else is read and written through the author's delegation, which the API server checks for each request. " +
+      "The record stays in the request's namespace, and the routes are those of Ingresses that the author has written.",
+    controllers: ["release-controller"],
+  },
+  {
     trigger: "A node or a user creates a CertificateSigningRequest.",
     action: "Approves and signs certificates of kubelets.",
     check:
@@ -317,10 +325,10 @@ const commands: readonly Deputy[] = [
   {
     trigger:
       "A tenant writes stored variables, images, image pins or releases, and an administrator deploys or rolls back.",
-    action: "The CLI reads local files and shell variables, and writes objects as the administrator.",
+    action: "The CLI reads local files and shell variables, and has objects written as the administrator.",
     check:
       "Only local input selects services, files, images and grants. A release restores only the application's own " +
-      "kinds, in its namespace, where Pod Security applies.",
+      "kinds, in its namespace, where Pod Security applies. Settings that another user has chosen need confirmation.",
   },
   {
     trigger: "A tenant writes any object, and an administrator runs a command for the whole cluster.",

@@ -10,7 +10,7 @@ import { store } from "#app/server/store/store.ts";
 import { createBackupEngine } from "#features/backup/app/engine.ts";
 import { backupMetrics } from "#features/backup/app/metrics.ts";
 import { problemMetrics } from "#features/health/app/metrics.ts";
-import { certificateOptions } from "#features/ingress/app/controller-options.ts";
+import { certificateOptions, routeCheckOf } from "#features/ingress/app/controller-options.ts";
 import { monitoringApi } from "#features/monitoring/apiserver/index.ts";
 import { imageRegistry } from "#features/registry/app/registry.host.ts";
 import type { FeatureControllerOptions } from "./controllers.ts";
@@ -45,6 +45,7 @@ export const featureExtensions = defineHostComponent({
         Promise.all([backupMetrics(world, { client }), problemMetrics(problemCatalog, world, { client, store })]),
       controllerOptions: (administrator): FeatureControllerOptions => ({
         ...certificateOptions(world, config),
+        checkRoutes: routeCheckOf(config, paths),
         backups: createBackupEngine({
           world,
           config,

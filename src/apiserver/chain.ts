@@ -7,11 +7,12 @@ import {
   tooManyRequests,
   unauthorized,
 } from "#api/index.ts";
-import { revokedReason } from "#api/kubun/index.ts";
+import { delegationHeader, revokedReason } from "#api/kubun/index.ts";
 import type { Logger, World } from "#lib/base/index.ts";
 import type { AuditMiddleware } from "./audit/middleware.ts";
 import type { AuditRecord } from "./audit/record.ts";
 import { certificateState, type ClientCertificateCheck, type UserCertificates } from "./authn/client-certificates.ts";
+import type { Delegations } from "./authn/delegation.ts";
 import { impersonate } from "./authn/impersonation.ts";
 import { authenticate, type Authenticators, isAnonymousPath } from "./authn/index.ts";
 import { authenticatedRequestOf, type CredentialQuarantine } from "./authn/quarantine.ts";
@@ -50,6 +51,7 @@ export interface HandlerChainOptions {
   readonly isAccepted: ClientCertificateCheck;
   readonly userCertificates: UserCertificates | undefined;
   readonly authorizer: Authorizer;
+  readonly delegations: Delegations;
   readonly quarantine: CredentialQuarantine;
   readonly flowControl: FlowControl;
   /** Returns the resource's object count, because long lists take several seats. */
@@ -71,7 +73,7 @@ export function buildHandlerChain(options: HandlerChainOptions): readonly Middle
     limitTime(createRequestTimeout(options.world.clock, options.limits), options.metrics),
     authenticateRequest(options),
     options.audit.auditRequest,
-    impersonateUser(options.authorizer),
+    impersonateUser(options),
     applyQuarantine(options.quarantine),
     limitUnauthenticatedBody(options.limits),
     takeSeat(options),
@@ -363,9 +365,12 @@ const limitUnauthenticatedBody =
   };
 
 const impersonateUser =
-  (authorizer: Authorizer): Middleware =>
+  ({ authorizer, delegations }: HandlerChainOptions): Middleware =>
   async (context, next) => {
-    const user = impersonate(context.request.headers, context.user, authorizer);
+    const { headers } = context.request;
+    const user = headers.has(delegationHeader)
+      ? delegations.assume(context)
+      : impersonate(headers, context.user, authorizer);
     context.user = user instanceof Promise ? await user : user;
     return next(context);
   };

@@ -10,6 +10,7 @@ import { createPluginContext } from "./admission/plugin-context.ts";
 import { StaticManifestDirectories } from "./admission/static/directories.ts";
 import { createClientCertificateCheck } from "./authn/client-certificates.ts";
 import { CredentialQuarantine } from "./authn/quarantine.ts";
+import { Delegations } from "./authn/delegation.ts";
 import { ServiceAccountTokens } from "./authn/service-account-tokens.ts";
 import { createTokenSignature } from "./authn/token-signature.ts";
 import type { AuthorizerMode } from "./authz/authorizer.ts";
@@ -72,10 +73,11 @@ export function createApiServerDependencies(options: ApiServerOptions): ApiServe
   );
   const roles = watchRbacIndex(cache, versions);
   const { issuer } = options.serviceAccounts;
+  const signature = createTokenSignature(options.serviceAccounts);
   const tokens = new ServiceAccountTokens({
     world,
     issuer,
-    signature: createTokenSignature(options.serviceAccounts),
+    signature,
     find: (resource, key) => objects.get({ group: "", resource }, key),
   });
   const sendReview = createReviewSender(world, transport);
@@ -180,6 +182,7 @@ export function createApiServerDependencies(options: ApiServerOptions): ApiServe
     components: options.components ?? [],
     isAccepted: createClientCertificateCheck(storage, options.isAccepted),
     userCertificates: options.userCertificates,
+    delegations: new Delegations({ signature, authorizer, tokens, userCertificates: options.userCertificates }),
     streams,
     quarantine: new CredentialQuarantine(() => streams.review()),
     disruptionBudgets: new DisruptionBudgets(

@@ -197,6 +197,7 @@ function createHandlers(
     mountedApis: [loadedImagesApi, ...(options.mountedApis ?? [])],
     isAccepted: parts.isAccepted,
     userCertificates: parts.userCertificates,
+    delegations: parts.delegations,
     streams: parts.streams,
     quarantine: parts.quarantine,
     countOf: ({ group, resource }: { readonly group: string; readonly resource: string }) =>

@@ -16,6 +16,7 @@ export {
   composeVariablesLabel,
   releaseOfLabel,
   retainedImagesAnnotation,
+  variableAuthorsAnnotation,
 } from "./releases.ts";
 export { ignoreLostPodsAnnotation } from "./lost-jobs.ts";
 export {

@@ -16,6 +16,7 @@ const leftOut: ReadonlySet<string> = new Set([
   "localvolumeinventories.kubun.dev",
   "volumereplications.kubun.dev",
   "podcertificaterequests.certificates.k8s.io",
+  "releaserequests.kubun.dev",
   "resourceslices.resource.k8s.io",
   "restores.kubun.dev",
   "servicetraffic.kubun.dev",

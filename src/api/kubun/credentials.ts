@@ -28,3 +28,9 @@ interface TokenUser {
 /** A webhook or a changed claim mapping can take a group away from a token that stays valid. */
 export const isIdentityPreserved = (before: TokenUser, now: TokenUser): boolean =>
   before.username === now.username && before.groups.every((group) => now.groups.includes(group));
+
+/** Makes a request act as the user of a delegation. The value is `DELEGATION.SUBJECT`. */
+export const delegationHeader = "impersonate-delegation";
+
+/** The verb `impersonate` on this resource allows `delegationHeader`. */
+export const delegationResource = { group: "kubun.dev", resource: "delegations" } as const;

@@ -85,6 +85,8 @@ export interface ClientRequest {
   readonly options: object | undefined;
   /** Aborted when the client disconnects. */
   readonly signal: AbortSignal;
+  /** Returns a delegation with which a controller can act as the request's user, for `subject` only. */
+  delegate(subject: string): string;
   /** Adds an annotation to the request's audit events, if they are logged at this level or higher. */
   annotate(key: string, value: string, level?: "Metadata" | "Request"): void;
 }

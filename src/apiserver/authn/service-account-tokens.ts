@@ -157,6 +157,16 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     return { user: userOf(payload), audiences: accepted, auditAnnotation: staleAnnotation(payload, now) };
   }
 
+  /** Returns undefined unless this cluster has issued the token. The result authenticates nobody. */
+  withoutSignature(token: string): string | undefined {
+    return this.#verifiedPayload(token) && signedPartOf(token);
+  }
+
+  /** Takes a result of `withoutSignature`. */
+  isRevoked(unsigned: string): boolean {
+    return !this.#isBindingAlive(decodeJson(unsigned.split(".")[1]!) as Payload, unsigned);
+  }
+
   #isBindingAlive({ "kubernetes.io": bound, iat, exp }: Payload, token: string): boolean {
     const { namespace, serviceaccount, pod, secret, node } = bound;
     const { find, world } = this.#options;
@@ -200,6 +210,8 @@ export class ServiceAccountTokens implements TokenAuthenticator {
 
 const clockSkewSeconds = 60;
 
+const signedPartOf = (token: string): string => token.split(".", 2).join(".");
+
 /**
  * A legacy token is revoked by removing it from its Secret. A key rotation replaces it too, with a token that has
  * another header. In that case, clients may use the old token until the old key is dropped.
@@ -208,7 +220,10 @@ function holdsToken({ metadata, data }: Secret, token: string): boolean {
   if (metadata.labels?.["kubernetes.io/legacy-token-invalid-since"]) return false;
   const stored = atob(data?.["token"] ?? "");
   const keyIdOf = (jwt: string) => (decodeJson(jwt.split(".", 1)[0]) as { kid?: unknown } | undefined)?.kid;
-  return stored === token || (keyIdOf(stored) !== undefined && keyIdOf(stored) !== keyIdOf(token));
+  return (
+    signedPartOf(stored) === signedPartOf(token) ||
+    (keyIdOf(stored) !== undefined && keyIdOf(stored) !== keyIdOf(token))
+  );
 }
 
 function staleAnnotation(payload: Payload, nowSeconds: number): AuthenticationResult["auditAnnotation"] {

@@ -150,6 +150,7 @@ const otherRules: Readonly<Record<GatheredRole, readonly PolicyRule[]>> = {
     rule("impersonate", core, "serviceaccounts"),
     rule(write, "apps", "deployments/rollback"),
     rule("create delete get update", "kubun.dev", "images"),
+    rule("create delete get list watch", "kubun.dev", "releaserequests"),
     rule(write, gatewayGroup, gatewayKinds),
     rule(write, snapshotGroup, "volumesnapshots"),
     rule(write, "extensions", `${legacyWorkloads} deployments/rollback`),

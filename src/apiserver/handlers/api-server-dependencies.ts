@@ -6,6 +6,7 @@ import type { AdmissionChain } from "../admission/chain.ts";
 import type { StaticManifestDirectories } from "../admission/static/directories.ts";
 import type { ClientCertificateCheck, UserCertificates } from "../authn/client-certificates.ts";
 import type { CredentialQuarantine } from "../authn/quarantine.ts";
+import type { Delegations } from "../authn/delegation.ts";
 import type { ServiceAccountTokens } from "../authn/service-account-tokens.ts";
 import type { Authorizer } from "../authz/authorizer.ts";
 import type { CachedObjects } from "../cache/cached-objects.ts";
@@ -52,6 +53,7 @@ export interface ApiServerDependencies {
   readonly usage: UsageReader;
   readonly isAccepted: ClientCertificateCheck;
   readonly userCertificates: UserCertificates | undefined;
+  readonly delegations: Delegations;
   readonly streams: OpenStreams;
   readonly quarantine: CredentialQuarantine;
   readonly webhooks: WebhookClient;

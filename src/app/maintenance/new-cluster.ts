@@ -50,6 +50,9 @@ export function planPreviousNodes(
   return { nodes, isDecided: missingNodes !== undefined };
 }
 
+/** A deployment that was running when the data was saved must not start again by itself. */
+const releaseRequestPrefix = "/registry/kubun.dev/releaserequests/";
+
 export function newClusterContents(
   old: Parameters<typeof contentsForNewCluster>[0] & { readonly savedTime?: string | undefined },
   nodeName: string,
@@ -60,7 +63,7 @@ export function newClusterContents(
   // Deleting an excluded node's record is not enough: it could still use a certificate obtained through a CSR.
   const claims = new Set(excluded.map(kubeletKeysStoreKey));
   const kvs = planRestoredNodes({ ...contents, nodeName, excluded, savedTime: old.savedTime }).filter(
-    ({ key }) => !claims.has(key),
+    ({ key }) => !claims.has(key) && !key.startsWith(releaseRequestPrefix),
   );
   return { ...contents, kvs };
 }

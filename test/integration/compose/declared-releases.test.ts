@@ -88,7 +88,7 @@ describe("a manual edit", () => {
     expect(metadata.annotations).toContainValue("basic");
     await project.down();
     await expect(project.up(file)).rejects.toThrow("edited.localhost/ is served without its password");
-    await project.up(file, { acceptedRisks: "all" });
+    await project.up(file, { accepted: "all" });
     await project.down();
     await project.up(file);
   });
@@ -164,7 +164,7 @@ test("a release that keeps a rejected service is mixed, and never the default ta
   const project = await deploy({ web: version("one"), worker: version("one") });
   await expect(project.up({ web: { image: "failing" }, worker: version("rejected") })).rejects.toThrow("web");
   await project.up({ web: version("three"), worker: version("three") }, { services: ["web"] });
-  await (await planScale(composeApplicationOf(project.begin()), "worker", 2)).apply([]);
+  await project.scale("worker", 2);
   await project.up({ web: version("four"), worker: version("four") });
   expect(await historyOf(project)).toEqual([
     "Succeeded",
@@ -181,7 +181,7 @@ test("a rollback can run the old code with the current variables", async () => {
   await project.up({ web: { ...version("two"), environment: { PASSWORD: "new" } } });
   const plan = await project.planRollback({ keepsVariables: true });
   expect(plan.risks).toEqual([{ type: "secret", name: "web", items: ["GONE"] }]);
-  await plan.apply(plan.risks);
+  await project.rollBack({ number: plan.target.number }, plan.risks);
   const [{ args, envFrom } = {}] = await containersOf(project);
   const { data } = await cluster.client.get(secrets, {
     namespace: project.namespace,
@@ -209,7 +209,7 @@ test("keeping the variables keeps the secret files that come from them", async (
   await project.up(fileOf("one"));
   project.envFile = "PASSWORD=new";
   await project.up(fileOf("two"));
-  await (await project.planRollback({ keepsVariables: true })).apply([]);
+  await project.rollBack({ keepsVariables: true }, []);
   expect(project.steps.toSorted()).toEqual(["db Running", "web Restored"]);
   expect(await project.up(fileOf("one"))).toBeUndefined();
 });
@@ -286,7 +286,7 @@ test("a route that was opened on purpose causes no further question", async () =
   const web = { expose: [80], "x-kubun": { host: "opened.localhost" } };
   const project = await deploy({ web: { ...web, labels } });
   await expect(project.up({ web })).rejects.toThrow("opened.localhost/admin is served without its allow list");
-  await project.up({ web }, { acceptedRisks: "all" });
+  await project.up({ web }, { accepted: "all" });
   await project.down();
   await project.up({ web });
 });
@@ -445,21 +445,21 @@ describe("a second writer", () => {
   test("is refused when a rollback would revive it", async () => {
     const project = await deploy({ db, postgres: db });
     await project.up({ postgres: db }, { orphans: "remove" });
-    await expect((await project.planRollback()).apply([])).rejects.toThrow(question);
+    await expect(project.rollBack({}, [])).rejects.toThrow(question);
   });
 
   test("is refused when a rollback would start a stopped orphan", async () => {
     const project = await deploy({ db });
     await stop(project.begin(), ["db"]);
-    await project.up({ postgres: db }, { acceptedRisks: "all" });
-    await expect((await project.planRollback({ number: 2 })).apply([])).rejects.toThrow(question);
+    await project.up({ postgres: db }, { accepted: "all" });
+    await expect(project.rollBack({ number: 2 }, [])).rejects.toThrow(question);
   });
 
   test("is refused by the dashboard's scale, which is a release", async () => {
     const project = await deploy({ db });
     const plan = await planScale(composeApplicationOf(project.begin()), "db", 2);
-    await expect(plan.apply([])).rejects.toThrow(question);
-    await plan.apply(plan.risks);
+    await expect(project.scale("db", 2)).rejects.toThrow(question);
+    await project.scale("db", 2, plan.risks);
     expect([(await deploymentOf(project, "db")).spec.replicas, await driftOf(project)]).toEqual([2, []]);
     expect((await planScale(composeApplicationOf(project.begin()), "db", 3)).risks).toEqual([]);
   });

@@ -1,28 +1,53 @@
 /** A Compose project on a simulated node. Each project has its own namespace. */
-import { diagnosePods } from "#features/compose/cli/diagnose.ts";
-import { afterAll, beforeAll } from "bun:test";
-import { createClient, resourceReferences } from "#api/client/index.ts";
+import { diagnosePods } from "#features/compose/problems/diagnose.ts";
+import { afterAll, beforeAll, spyOn } from "bun:test";
+import { createClient, ensureNamespace, errorFromResponse, resourceReferences } from "#api/client/index.ts";
+import { Delegations } from "#apiserver/authn/delegation.ts";
 import { type Cluster, startCluster } from "#cmd/library/node.ts";
 import {
   composeApplicationOf,
+  type ConvertedProject,
   down,
+  findUpRisks,
   type ProjectHandle,
   readClusterInventory,
   releaseContextOf,
   up,
 } from "#features/compose/api/index.ts";
 import type { DownOptions } from "#features/compose/api/run/down.ts";
-import type { UpOptions } from "#features/compose/api/run/up.ts";
+import type { UpOptions } from "#features/compose/api/run/declare.ts";
 import { convertTestProject } from "#features/compose/api/test-project.ts";
-import { listApplicationObjects, planRollback, type RollbackOptions } from "#features/releases/api/index.ts";
+import {
+  listApplicationObjects,
+  listOpenRequests,
+  listReleases,
+  readApplicationState,
+  planRollback,
+  type RollbackOptions,
+  submitRelease,
+  type SubmitOptions,
+} from "#features/releases/api/index.ts";
+
+type Options = Partial<UpOptions> & SubmitOptions;
 
 const { pods } = resourceReferences;
 export let cluster: Cluster;
 let projectCount = 0;
+/** The project whose command began last. */
+let current: Project | undefined;
 
 /** Starts `cluster` for the tests of the calling file. */
 export function useCluster(): void {
+  const assume = Reflect.get(Delegations.prototype, "assume");
+  let spy: { mockRestore(): void };
+  afterAll(() => spy.mockRestore());
   beforeAll(async () => {
+    // The leader's requests for a release are observed like the client's own.
+    spy = spyOn(Delegations.prototype, "assume").mockImplementation(async function (this: Delegations, context) {
+      const response = current?.observe(context.request);
+      if (response) throw await errorFromResponse(response);
+      return assume.call(this, context);
+    });
     cluster = await startCluster({
       paused: true,
       seed: 1,
@@ -43,9 +68,11 @@ export function useCluster(): void {
   afterAll(() => cluster.stop());
 }
 
+const setCurrent = (project: Project) => void (current = project);
+
 export class Project {
   readonly namespace = `shop-${++projectCount}`;
-  /** The steps, warnings and writes of the last command. Writes omit dry runs and pods. */
+  /** The steps, warnings and writes of the last command. Writes omit dry runs, pods and the request itself. */
   steps: string[] = [];
   warnings: string[] = [];
   writes: string[] = [];
@@ -56,18 +83,24 @@ export class Project {
   envFile = "";
   intercept: (line: string) => Response | false = () => false;
 
+  observe({ method, url }: Request): Response | false {
+    const line = `${method} ${new URL(url).pathname.split("/").slice(-2).join("/")}`;
+    if (method !== "GET" && !/dryRun|\/pods|selfsubject/.test(url)) this.writes.push(line);
+    return this.intercept(line);
+  }
+
   /** Returns the handle for a new command. Each of its polls advances the clock by a second. */
   begin(): ProjectHandle {
     this.steps = [];
     this.warnings = [];
     this.writes = [];
+    setCurrent(this);
     let polls = 0;
     const transport = async (request: Request) => {
-      const line = `${request.method} ${new URL(request.url).pathname.split("/").slice(-2).join("/")}`;
-      if (request.method !== "GET" && !/dryRun|\/pods/.test(request.url)) this.writes.push(line);
-      const response = this.intercept(line) || (await cluster.fetch(request));
+      const isRequest = /releaserequests|release-order-of/.test(request.url + (await request.clone().text()));
+      const response = (!isRequest && this.observe(request)) || (await cluster.fetch(request));
       // Admission would wait on the paused clock for the new namespace's ServiceAccount.
-      if (line === "POST v1/namespaces") await cluster.clock.advance("1s");
+      if (request.method === "POST" && request.url.endsWith("/namespaces")) await cluster.clock.advance("1s");
       return response;
     };
     return {
@@ -89,12 +122,42 @@ export class Project {
     };
   }
 
-  async up(given: Record<string, object>, options: Partial<UpOptions> = {}) {
-    return up(...(await this.prepare(given, options)));
+  async up(given: Record<string, object>, options: Options = {}) {
+    return this.submit(await this.prepare(given, options), options);
+  }
+
+  async submit(
+    [handle, conversion, intent]: readonly [ProjectHandle, ConvertedProject, UpOptions],
+    { accepted, waits = false, timeoutMs }: Options = {},
+  ) {
+    await ensureNamespace(handle);
+    return this.outcomeOf(up(handle, conversion, intent, { accepted, waits, timeoutMs }));
+  }
+
+  /** Returns the record of a release, once the leader has ended it. */
+  async outcomeOf(submitted: Promise<number | undefined>) {
+    const number = await submitted;
+    await this.settle();
+    return (await this.history()).find((each) => each.number === number);
+  }
+
+  async settle(): Promise<void> {
+    for (let seconds = 0; (await listOpenRequests(cluster.client, this.namespace)).length > 0; seconds++) {
+      if (seconds > 120) throw new Error("a release did not end within two simulated minutes");
+      await cluster.clock.advance("1s");
+    }
+  }
+
+  async risks([handle, conversion, options]: Parameters<Project["submit"]>[0]) {
+    return findUpRisks(handle, await readApplicationState(releaseContextOf(handle)), conversion, options);
+  }
+
+  history() {
+    return listReleases({ client: cluster.client, namespace: this.namespace, application: "compose-shop" });
   }
 
   /** Returns the arguments for `up` and `previewUp`. */
-  async prepare(given: Record<string, object>, options: Partial<UpOptions> = {}): Promise<Parameters<typeof up>> {
+  async prepare(given: Record<string, object>, options: Partial<UpOptions> = {}) {
     const handle = this.begin();
     const file = {
       services: Object.fromEntries(Object.entries(given).map(([name, each]) => [name, { image: "app", ...each }])),
@@ -112,15 +175,23 @@ export class Project {
       key: "sesame",
       ".env": this.envFile,
     });
-    return [handle, conversion, { services: [...conversion.services.keys()], ...options }];
+    return [handle, conversion, { services: [...conversion.services.keys()], ...options }] as const;
   }
 
   planRollback(options?: RollbackOptions) {
     return planRollback(composeApplicationOf(this.begin()), options);
   }
 
-  async rollBack(options?: RollbackOptions) {
-    return (await this.planRollback(options)).apply("all");
+  scale(name: string, replicas: number, accepted: SubmitOptions["accepted"] = []) {
+    return this.outcomeOf(
+      submitRelease(composeApplicationOf(this.begin()), { action: "Scale", name, replicas }, { accepted }),
+    );
+  }
+
+  async rollBack(options?: RollbackOptions, accepted: SubmitOptions["accepted"] = "all") {
+    const { target } = await this.planRollback(options);
+    const intent = { ...options, action: "Rollback", number: target.number } as const;
+    return this.outcomeOf(submitRelease(composeApplicationOf(this.begin()), intent, { accepted }));
   }
 
   down(options: Partial<DownOptions> = {}): Promise<readonly string[]> {

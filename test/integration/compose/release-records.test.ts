@@ -25,7 +25,7 @@ import {
   listLockedApplications,
   listReleases,
   pinImage,
-  readReleaseHistory,
+  listReleases,
   updatePulledPins,
   withDeploymentLock,
 } from "#features/releases/api/index.ts";
@@ -152,9 +152,7 @@ describe("the history", () => {
   test("shows a release as interrupted a minute after its lock was last renewed", async () => {
     const { world, context } = start();
     const statuses = async (client: Partial<Client> = {}) =>
-      (await readReleaseHistory({ ...context, client: { ...context.client, ...client } }))
-        .map(({ status }) => status)
-        .join();
+      (await listReleases({ ...context, client: { ...context.client, ...client } })).map(({ status }) => status).join();
     expect(await statuses({ get: offline })).toBe("");
     await record();
     await expect(

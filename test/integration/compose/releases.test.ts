@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import { previewUp, releaseContextOf, restart, stop } from "#features/compose/api/index.ts";
 import { releaseManifestsOf } from "#features/releases/api/manifests.ts";
-import { listApplicationObjects, readReleaseHistory } from "#features/releases/api/index.ts";
+import { listApplicationObjects, listReleases } from "#features/releases/api/index.ts";
 import { apiErrorResponse } from "../controllers/storage-objects.ts";
 import { cluster, deploy, Project, useCluster } from "./project.ts";
 
@@ -11,7 +11,7 @@ const { configMaps, cronJobs, deployments, replicaSets, secrets } = resourceRefe
 useCluster();
 
 const historyOf = async (project: Project) =>
-  (await readReleaseHistory(releaseContextOf(project.begin()))).map(({ number, status }) => `${number} ${status}`);
+  (await listReleases(releaseContextOf(project.begin()))).map(({ number, status }) => `${number} ${status}`);
 const rollBack = (project: Project, number?: number) => project.rollBack({ number });
 const manifestsOf = async (project: Project) =>
   releaseManifestsOf(await listApplicationObjects(releaseContextOf(project.begin())));
@@ -221,7 +221,7 @@ describe("rollback", () => {
     await cluster.client.delete(secrets, { namespace: project.namespace, name: "compose-shop.release-2" });
     const plan = await project.planRollback();
     expect(plan).toMatchObject({ damagedRelease: 2, risks: [{ items: ["PASSWORD"] }, { items: ["/data"] }] });
-    expect(await plan.apply("all")).toMatchObject({ rollbackTo: 1 });
+    expect(await project.rollBack({ number: plan.target.number })).toMatchObject({ rollbackTo: 1 });
   });
 
   test("reruns no migration, even after down", async () => {

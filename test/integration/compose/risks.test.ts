@@ -26,7 +26,7 @@ describe("a variable that has a value", () => {
       expect(risks).toEqual([{ type: "blank", name: "web", items: [item] }]);
     }
     await expect(project.up({ web })).rejects.toThrow("add --yes");
-    await project.up({ web }, { acceptedRisks: "all" });
+    await project.up({ web }, { accepted: "all" });
     expect(await project.up({ web })).toBeUndefined();
   });
 
@@ -96,7 +96,7 @@ describe("a volume name that another project uses", () => {
     await up(...(await prepare(new Project(), first, own)));
     await expect(up(...(await prepare(project, second, other)))).rejects.toThrow(`the project ${first}`);
     const [handle, conversion, options] = await prepare(project, second, other);
-    await up(handle, conversion, { ...options, acceptedRisks: await findUpRisks(handle, conversion, options) });
+    await up(handle, conversion, { ...options, accepted: await findUpRisks(handle, conversion, options) });
     expect(await findUpRisks(...(await prepare(project, second, other)))).toEqual([]);
   });
 

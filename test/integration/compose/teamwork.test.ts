@@ -26,8 +26,8 @@ test("up and run refuse to switch to other data until it is confirmed, also afte
   await expect(project.up(renamed, { services: [], prepared: ["db"] })).rejects.toThrow(change);
   const risk = { type: "replace", name: "db", items: ["/d", "the volume data", "the volume shared"] } as const;
   await project.down();
-  await expect(project.up(renamed, { acceptedRisks: [{ ...risk, name: "other" }] })).rejects.toThrow(change);
+  await expect(project.up(renamed, { accepted: [{ ...risk, name: "other" }] })).rejects.toThrow(change);
   expect(await project.claims()).toEqual(["data"]);
-  await project.up(renamed, { acceptedRisks: [risk] });
+  await project.up(renamed, { accepted: [risk] });
   expect(await project.up(renamed)).toBeUndefined();
 });

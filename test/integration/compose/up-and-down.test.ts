@@ -118,7 +118,7 @@ describe("up", () => {
     expect(await project.objects()).toEqual(before);
 
     await expect(project.up(file, { orphans: "remove" })).rejects.toThrow("db no longer mounts the volume data");
-    await project.up(file, { orphans: "remove", acceptedRisks: "all" });
+    await project.up(file, { orphans: "remove", accepted: "all" });
     expect(project.steps).toEqual(["db Removed", "app Running"]);
     expect(await project.objects()).toEqual(before.filter((key) => !key.includes("/db")));
   });
@@ -213,7 +213,7 @@ describe("up", () => {
         .filter((line) => /ingresses|app-http/.test(line))
         .map((line) => line.replace(/ingresses\/app-.*/, "protected"));
     expect(routeWrites()).toEqual(["PATCH services/app-http", "PATCH protected", "PATCH ingresses/app"]);
-    await project.up({ app: { ...open, command: "other" } }, { acceptedRisks: "all" });
+    await project.up({ app: { ...open, command: "other" } }, { accepted: "all" });
     expect(routeWrites()).toEqual(["PATCH services/app-http", "PATCH ingresses/app", "DELETE protected"]);
     expect(project.warnings).toContain(
       "app has no healthcheck, so its new container got requests without proof that it works; add one",

@@ -60,6 +60,11 @@ export class ClientWrite implements ClientRequest {
     return this.#request.context.request.signal;
   }
 
+  delegate(subject: string): string {
+    const { parts, context } = this.#request;
+    return parts.delegations.issue(context, subject);
+  }
+
   annotate(key: string, value: string, level: "Metadata" | "Request" = "Metadata"): void {
     const { audit } = this.#request.context;
     if (audit?.has(level)) audit.annotate(key, value);

@@ -40,7 +40,7 @@ export const applicationEnglish = {
     stop: (name: string) => `Stopping ${name}…`,
     start: (name: string) => `Starting ${name}…`,
     scale: (name: string) => `Scaling ${name}…`,
-    rollback: (name: string) => `Rolling back ${name}. Keep this browser tab open…`,
+    rollback: (name: string) => `Rolling back ${name}…`,
   },
   operationDone: {
     restart: (name: string) => `${name} was restarted.`,
@@ -57,6 +57,7 @@ export const applicationEnglish = {
     Applied: "Applied",
     Succeeded: "Succeeded",
     Failed: "Failed",
+    Canceled: "Canceled",
     Interrupted: "Interrupted",
   },
   releaseChanges: (count: number) => `Changes (${count})`,

@@ -9,41 +9,38 @@ import {
 } from "#features/compose/api/index.ts";
 import { createApplication, deployApplicationOf, removeApplication } from "#features/deploy/api/index.ts";
 import {
+  cancelReleases,
   findDrift,
+  listReleases,
   planRollback,
   planScale,
-  readReleaseHistory,
   type Risk,
   type RollbackOptions,
-  withDeploymentLock,
+  type SubmitOptions,
+  submitRelease,
 } from "#features/releases/api/index.ts";
 
 export * from "#features/compose/ui/engine.ts";
 
-/** Returns the operations on one application. Those that write take the deployment lock, and plan again with it. */
+/** Returns the operations on one application. */
 export function releaseOperationsOf(origin: string, projectHandle: ProjectHandle) {
   const handle = { ...projectHandle, name: projectHandle.project };
   const isCompose = origin === "compose";
-  const applicationOf = (own: typeof handle) => (isCompose ? composeApplicationOf(own) : deployApplicationOf(own));
-  const application = applicationOf(handle);
-  const locked = <T>(work: (own: typeof handle) => Promise<T>) =>
-    withDeploymentLock(application, (client) => work({ ...handle, client }));
+  const application = isCompose ? composeApplicationOf(handle) : deployApplicationOf(handle);
   return {
-    readHistory: () => readReleaseHistory(application),
+    readHistory: () => listReleases(application),
     findDrift: () => findDrift(application),
     planRollback: (options: RollbackOptions) => planRollback(application, options),
     rollBack: (options: RollbackOptions, accepted: readonly Risk[]) =>
-      locked(async (own) => (await planRollback(applicationOf(own), options)).apply(accepted)),
+      submitRelease(application, { ...options, action: "Rollback" }, { accepted }),
     planScale: (name: string, replicas: number) => planScale(application, name, replicas),
     scale: (name: string, replicas: number, accepted: readonly Risk[]) =>
-      locked(async (own) => (await planScale(applicationOf(own), name, replicas)).apply(accepted)),
+      submitRelease(application, { action: "Scale", name, replicas }, { accepted }),
+    cancel: () => cancelReleases(application),
     readVariables: () => readStoredVariables(handle),
     changeVariables: (changes: Parameters<typeof changeStoredVariables>[1]) => changeStoredVariables(handle, changes),
-    create: (settings: Application, onApplied: () => void) =>
-      locked((own) => createApplication(own, settings, onApplied)),
-    remove: () =>
-      locked<unknown>((own) =>
-        isCompose ? down(own, { isDeleted: () => false, deletesHistory: true }) : removeApplication(own),
-      ),
+    create: (settings: Application, options: SubmitOptions) => createApplication(handle, settings, options),
+    remove: (): Promise<unknown> =>
+      isCompose ? down(handle, { isDeleted: () => false, deletesHistory: true }) : removeApplication(handle),
   };
 }

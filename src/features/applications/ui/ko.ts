@@ -43,7 +43,7 @@ export const applicationKorean: typeof applicationEnglish = {
     stop: (name) => `${name} 중지 중…`,
     start: (name) => `${name} 시작 중…`,
     scale: (name) => `${name} 스케일 조정 중…`,
-    rollback: (name) => `${name} 롤백 중입니다. 이 브라우저 탭을 닫지 마세요…`,
+    rollback: (name) => `${name} 롤백 중…`,
   },
   operationDone: {
     rollback: (name) => `${name} 워크로드를 롤백했습니다.`,
@@ -60,6 +60,7 @@ export const applicationKorean: typeof applicationEnglish = {
     Applied: "적용됨",
     Succeeded: "성공",
     Failed: "실패",
+    Canceled: "취소됨",
     Interrupted: "중단됨",
   },
   releaseChanges: (count) => `변경 사항 ${count}개`,

@@ -1,5 +1,4 @@
 import type { Application } from "#api/application/index.ts";
-import { runWithToast } from "#dashboard/browser/components/index.ts";
 import { showToast } from "#dashboard/browser/state/index.ts";
 import { loadCompose } from "#features/compose/ui/load-engine.ts";
 import type * as Engine from "./engine.ts";
@@ -18,11 +17,8 @@ export async function loadReleaseOperations({ origin, name: project, namespace }
   );
 }
 
-/** Resolves once the objects exist. The release's outcome is recorded in the background. */
+/** Resolves once the objects exist. The leader records the release's outcome. */
 export async function deployNewApplication(application: Application, namespace: string): Promise<void> {
   const operations = await loadReleaseOperations({ origin: "deploy", name: application.name, namespace });
-  const applied = Promise.withResolvers<void>();
-  const finished = operations.create(application, applied.resolve);
-  await Promise.race([applied.promise, finished]);
-  void runWithToast(finished);
+  await operations.create(application, { waits: false, timeoutMs: 5 * 60_000 });
 }

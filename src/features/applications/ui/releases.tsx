@@ -26,11 +26,17 @@ import { RiskChecklist, trackOperation } from "./actions.tsx";
 import { loadReleaseOperations } from "./load-engine.ts";
 import { type ApplicationId, applicationKey } from "./model/applications.ts";
 
-const tones = { Deploying: "busy", Applied: "idle", Succeeded: "good", Failed: "bad", Interrupted: "bad" } as const;
+const tones = {
+  Deploying: "busy",
+  Applied: "idle",
+  Succeeded: "good",
+  Failed: "bad",
+  Canceled: "idle",
+  Interrupted: "bad",
+} as const;
 
 export function Releases({ id }: { readonly id: ApplicationId }) {
   const { namespace } = id;
-  // Polls, because nothing changes in the cluster when a deployment's client is killed.
   const history = useAsyncResult(applicationKey(id), async () => (await loadReleaseOperations(id)).readHistory(), 2000);
   const mayEdit = useAsyncResult(namespace, () =>
     isAllowed({ namespace, verb: "patch", group: "apps", resource: "deployments" }),
@@ -121,7 +127,8 @@ async function reviewRollback(
   options: RollbackOptions & { readonly number: number },
 ): Promise<void> {
   const operations = await loadReleaseOperations(id);
-  const { target, changes, risks, notRerun } = await operations.planRollback(options);
+  const { target, changes, risks, tasks } = await operations.planRollback(options);
+  const notRerun = tasks.map(({ metadata }) => metadata.name);
   const toggle = () => void runWithToast(reviewRollback(id, { ...options, keepsVariables: !options.keepsVariables }));
   showConfirmation({
     title: t.releaseRollbackPrompt(id.name, options.number),

@@ -51,8 +51,9 @@ export {
   takeProjectSnapshot,
 } from "./run/observer.ts";
 export { composeApplicationOf, releaseContextOf } from "./run/application.ts";
-export { findUpRisks, orphansOf, previewUp, up, type UpOptions, type UpPreview, warnOfOrphans } from "./run/up.ts";
+export { orphansOf, type UpOptions, warnOfOrphans } from "./run/declare.ts";
+export { findUpRisks, previewUp, up, type UpPreview } from "./run/up.ts";
 export { networkGrantsOf } from "./convert/network.ts";
 export { prepareNamespace, previewNamespace } from "./run/namespace.ts";
-export { changeStoredVariables, readStoredVariables } from "./run/stored-variables.ts";
+export { changeStoredVariables, loadWithStoredVariables, readStoredVariables } from "./run/stored-variables.ts";
 export { ComposeError, UnknownServiceError } from "./diagnostics.ts";

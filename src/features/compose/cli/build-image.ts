@@ -6,10 +6,12 @@ import { uploadImageArchive } from "#features/registry/cli/send-archive.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
 import { localRegistry, normalizeImageName } from "#node/runtime/images/index.ts";
 import { builtImageNameOf, type ImagePins } from "#features/releases/api/index.ts";
+import { readReleaseSource } from "#features/releases/cli/index.ts";
 import { isDigestReference } from "#api/index.ts";
 import {
   type LoadedProject,
   type Project,
+  readProjectPins,
   releaseContextOf,
   type ServiceBuildConfig,
   serviceImageOf,
@@ -43,28 +45,32 @@ export const buildingServiceOf = (project: Project, image: string): string | und
 export const isRegistryImage = ({ project, withAllProfiles }: LoadedProject, pins: ImagePins, image: string): boolean =>
   pins.isPullable(image) && !buildingServiceOf(pins.isLoaded(image) ? withAllProfiles : project, image);
 
-/** Builds each distinct `build` section once. The namespace must exist. Returns the digests by image name. */
+/** Builds each distinct `build` section once. The namespace must exist. Returns the pins with the new images. */
 export async function buildServices(
   io: Io,
   connection: ProjectConnection,
   loaded: LoadedProject,
   names: readonly string[],
   flags: BuildFlags,
-): Promise<ReadonlyMap<string, string>> {
+): Promise<ImagePins> {
   const { project } = loaded;
-  const digests = new Map<string, string>();
+  const builds: Parameters<ImagePins["useBuild"]>[] = [];
   const keyOf = (name: string) => JSON.stringify([project.services[name]!.build, project.services[name]!.platform]);
   for (const group of Map.groupBy(names, keyOf).values()) {
     const images = [
       ...new Set(group.map((name) => serviceImageOf({ project, name, service: project.services[name]! }))),
     ];
+    const source = await readReleaseSource(project.services[group[0]]!.build!.context);
     const digest = await buildImage(io, connection, loaded, { name: group[0], images }, flags);
     for (const image of images) {
-      digests.set(image, digest);
+      builds.push([image, digest, source]);
       if (!flags.quiet) connection.handle.report(`image ${image}`, "Built");
     }
   }
-  return digests;
+  const pins = await readProjectPins(connection.handle, loaded.withAllProfiles);
+  for (const build of builds) pins.useBuild(...build);
+  await pins.save(releaseContextOf(connection.handle));
+  return pins;
 }
 
 /** Builds the service `name`, gives the result all the names in `images`, and returns its digest. */

@@ -1,4 +1,3 @@
-import { undefinedIfNotFound } from "#api/client/index.ts";
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { formatUserCommand } from "#cli/output/index.ts";
 import {
@@ -44,10 +43,7 @@ async function composeDown(io: Io, args: readonly string[], options: Options): P
     options.volumes === true &&
     !isProjectDirectoryClaim(claim) &&
     (defining === undefined || claimNamesOf(defining.project).includes(claim));
-  const connection = await connectToProject(io, options, project);
-  // Without a namespace, there is nothing to lock.
-  await using locked = await undefinedIfNotFound(connection.lock());
-  const { handle, perform } = locked ?? connection;
+  const { handle, perform } = await connectToProject(io, options, project);
   const claims = await perform(`removing ${project}`, async (own) => {
     const snapshot = await takeProjectSnapshot(own);
     const policy = loaded && orphanPolicyOf(loaded, options);

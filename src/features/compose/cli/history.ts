@@ -2,7 +2,7 @@ import { defineCommand, type Io, type OptionsOf, parseIntegerFlag, UsageError } 
 import { formatData, isDataFormat } from "#cli/output/index.ts";
 import {
   isCompletedRelease,
-  readReleaseHistory,
+  listReleases,
   type Release,
   type ReleaseChange,
   findDrift,
@@ -23,7 +23,7 @@ export const composeHistoryCommand = syntax.runs("non-destructive", composeHisto
 async function composeHistory(io: Io, text: string | undefined, options: OptionsOf<typeof syntax>): Promise<void> {
   const number = text === undefined ? undefined : parseIntegerFlag("RELEASE", text);
   const { handle } = await connectToProject(io, options, projectNameOf(options));
-  const history = await withDrift(handle, await readReleaseHistory(releaseContextOf(handle)));
+  const history = await withDrift(handle, await listReleases(releaseContextOf(handle)));
   const release = history.find((each) => each.number === number);
   if (number !== undefined && release === undefined)
     throw new UsageError(

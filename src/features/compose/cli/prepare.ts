@@ -1,9 +1,9 @@
 /** Turns a loaded project into objects: inspects the cluster, and builds and pulls images as needed. */
 import { ensureNamespace } from "#api/client/index.ts";
 import { findLocalNodeName } from "#cli/connection/index.ts";
-import type { Io } from "#cli/index.ts";
-import type { AcceptedRisks } from "#features/releases/api/index.ts";
-import { confirmRisks } from "#features/releases/cli/index.ts";
+import type { Consent, Io, Plan, Report } from "#cli/index.ts";
+import { type ReleaseSource, shortCommit, type SubmitOptions } from "#features/releases/api/index.ts";
+import { formatReleaseChanges, formatRisks, readReleaseSource, releasePlanOf } from "#features/releases/cli/index.ts";
 import {
   ComposeError,
   type ConvertedProject,
@@ -17,7 +17,9 @@ import {
   type ProjectHandle,
   pullProjectImages,
   readClusterInventory,
-  readProjectPins,
+  previewUp,
+  up,
+  type UpPreview,
   serviceImageOf,
   type TargetCluster,
 } from "../api/index.ts";
@@ -33,34 +35,88 @@ export interface PrepareOptions {
   readonly quietPull?: boolean | undefined;
 }
 
-/** Converts the project, and asks about its risks before the deployment lock is taken. Returns undefined if the user declines. */
-export async function reviewProject(
-  io: Io,
-  { handle }: ProjectConnection,
-  loaded: LoadedProject,
-  options: UpOptions & { readonly yes: boolean | undefined },
-): Promise<AcceptedRisks | undefined> {
-  const { conversion } = await convertFor(handle, loaded, options.prepared?.[0]);
-  return confirmRisks(io, await findUpRisks(handle, conversion, options), options.yes);
+export interface ProjectDeployment extends PrepareOptions, Consent, Pick<SubmitOptions, "waits" | "timeoutMs"> {
+  readonly connection: ProjectConnection;
+  readonly loaded: LoadedProject;
+  readonly intent: UpOptions;
+  readonly dryRun?: boolean | undefined;
+  /** Continues once the images are ready. `deploy` submits the release, and returns its number. */
+  finish(
+    conversion: ConvertedProject,
+    deploy: (conversion: ConvertedProject) => Promise<number | undefined>,
+  ): Promise<number | void>;
 }
 
-/** Call `reviewProject` first, so that an invalid project neither waits nor gets a namespace. */
-export async function lockProject(connection: ProjectConnection) {
-  await ensureNamespace(connection.handle);
-  return connection.lock();
+/** The plan of `up`, `scale` and `run`. An invalid project gets no namespace, and a declined one is not built. */
+export async function planProjectDeployment(io: Io, deployment: ProjectDeployment): Promise<Plan> {
+  const { connection, loaded, intent, dryRun, waits, timeoutMs } = deployment;
+  const { handle, perform } = connection;
+  const [converted, checkout] = await Promise.all([
+    convertFor(handle, loaded, intent.prepared?.[0]),
+    readReleaseSource(loaded.directory),
+  ]);
+  const preview = async (): Promise<Report> => {
+    const data = await previewUp(handle, await prepareProject(io, deployment, converted), {
+      ...intent,
+      source: checkout,
+    });
+    return { text: formatPreview(data), data };
+  };
+  return releasePlanOf(io, deployment, {
+    risks: dryRun ? [] : await findUpRisks(handle, converted.survey.state, converted.conversion, intent),
+    describe: dryRun ? preview : undefined,
+    async apply(withConsent) {
+      await ensureNamespace(handle);
+      const prepared = await prepareProject(io, deployment, converted);
+      const options = { ...intent, source: withImageCommit(handle, checkout, prepared, intent.services) };
+      return deployment.finish(prepared, (conversion) =>
+        withConsent((consent) =>
+          perform(`starting ${handle.project}`, (own) =>
+            up(own, conversion, options, { ...consent, waits, timeoutMs }),
+          ),
+        ),
+      );
+    },
+  });
 }
 
-/** The connection holds the deployment lock, unless this is a dry run. */
-export async function prepareProject(
-  io: Io,
-  connection: ProjectConnection,
-  loaded: LoadedProject,
+/** As in Docker, `up` does not rebuild an image, so the code that runs may be older than the checkout. */
+function withImageCommit(
+  { warn }: ProjectHandle,
+  checkout: ReleaseSource,
+  { project, images }: ConvertedProject,
   names: readonly string[],
-  options: PrepareOptions & Pick<TargetCluster, "oneOff"> & { readonly dryRun?: boolean | undefined },
+): ReleaseSource {
+  const builds = names.flatMap((name) => {
+    const built = images?.sourceOf(serviceImageOf({ project, name, service: project.services[name]! }));
+    return built && built.commit !== checkout.commit ? { name, ...built } : [];
+  });
+  const { name, commit, subject } = builds[0] ?? (checkout as ReleaseSource & { name?: undefined });
+  if (name && commit && checkout.commit)
+    warn(
+      `the image of ${name} was built from commit ${shortCommit(commit)}, not ${shortCommit(checkout.commit)}; to rebuild it, add --build`,
+    );
+  return { ...checkout, commit, subject };
+}
+
+const formatPreview = ({ changes, restarts, starts, risks, edits }: UpPreview): string =>
+  formatReleaseChanges(changes) +
+  (edits.length > 0
+    ? `Would revert manual edits to: ${edits.map(({ kind, name }) => `${kind}/${name}`).join(", ")}\n`
+    : "") +
+  formatRisks(risks) +
+  (starts.length > 0 ? `Would start: ${starts.join(", ")}\n` : "") +
+  `Would restart: ${restarts.join(", ") || "nothing"}\n`;
+
+async function prepareProject(
+  io: Io,
+  options: ProjectDeployment,
+  { survey, conversion }: Awaited<ReturnType<typeof convertFor>>,
 ): Promise<ConvertedProject> {
+  const { connection, loaded, intent } = options;
   const { handle } = connection;
   const { project } = loaded;
-  const { survey, conversion } = await convertFor(handle, loaded, options.oneOff);
+  const names = [...intent.services, ...(intent.prepared ?? [])];
   for (const warning of conversion.warnings) handle.warn(warning);
   const services = names.map((name) => ({ project, name, service: project.services[name]! }));
   // A disabled service is not built, although its last build still supplies the image.
@@ -88,14 +144,12 @@ export async function prepareProject(
     return conversion;
   }
   const granted = await prepareNamespace(handle, conversion, { isLocal: true, services: names });
-  const digests = await buildServices(io, connection, loaded, built, { quiet: options.quietBuild });
-  if (pulled.length > 0) {
+  if (pulled.length > 0)
     await connection.perform("pulling", (own) => pullProjectImages(quietIf(options.quietPull, own), pulled));
-  }
   if (built.length + pulled.length === 0) return granted;
-  const images = await readProjectPins(handle, loaded.withAllProfiles);
-  for (const [image, digest] of digests) images.useBuild(image, digest);
-  return granted.retarget({ images });
+  return granted.retarget({
+    images: await buildServices(io, connection, loaded, built, { quiet: options.quietBuild }),
+  });
 }
 
 async function convertFor(handle: ProjectHandle, loaded: LoadedProject, oneOff?: string) {

@@ -4,7 +4,7 @@ import { delimiter, dirname, join, resolve } from "node:path";
 import { type ConnectionOptions, openSession, type Session, withOptionalTimeout } from "#cli/connection/index.ts";
 import { type Io, type OptionsOf, type Progress, UsageError, withProgress, writeStyled } from "#cli/index.ts";
 import { oneLine } from "#cli/output/index.ts";
-import { describeReleaseTarget, lockSession } from "#features/releases/cli/index.ts";
+import { describeReleaseTarget } from "#features/releases/cli/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import {
@@ -12,17 +12,17 @@ import {
   type LoadedProject,
   loadProject,
   loadProjectName,
+  loadWithStoredVariables,
   type LoadRequest,
   type ProjectHandle,
   readEnvironment,
   readStoredVariables,
   readVariables,
-  releaseContextOf,
   type StringMapping,
   toDnsLabel,
   UnknownServiceError,
 } from "../api/index.ts";
-import { diagnosePods } from "./diagnose.ts";
+import { diagnosePods } from "../problems/diagnose.ts";
 import { projectFlags } from "./flags.ts";
 import { projectFiles } from "./local-files.ts";
 import { withNamespaceHint } from "./namespace-hint.ts";
@@ -40,7 +40,9 @@ export async function readProject(
 ): Promise<LoadedProject> {
   const name = loadProjectName(requireFiles(options));
   const { handle } = await connectToProject(io, options, name);
-  return loadProject({ ...requireFiles(options, await readStoredVariables(handle)), ...request, name, services });
+  return loadWithStoredVariables(handle, (stored) =>
+    loadProject({ ...requireFiles(options, stored), ...request, name, services }),
+  );
 }
 
 /** Returns undefined if there is no Compose file. */
@@ -157,8 +159,6 @@ export interface ProjectConnection {
   readonly handle: ProjectHandle;
   /** Shows a spinner with `title` while `work` runs. */
   readonly perform: <T>(title: string, work: (handle: ProjectHandle) => Promise<T>) => Promise<T>;
-  /** Waits for the project's deployment lock, and returns a connection that holds it. The namespace must exist. */
-  readonly lock: () => Promise<ProjectConnection & AsyncDisposable>;
 }
 
 export async function connectToProject(
@@ -168,16 +168,7 @@ export async function connectToProject(
 ): Promise<ProjectConnection> {
   const namespace = projectNamespaceOf(options, project);
   const hinting = options.namespace === undefined ? withNamespaceHint(io, namespace) : io;
-  return connectionOf(io, options, project, await openSession(hinting, { ...options, namespace }));
-}
-
-function connectionOf(
-  io: Io,
-  options: ConnectionOptions & { readonly progress?: string },
-  project: string,
-  session: Session,
-): ProjectConnection {
-  const { namespace } = session;
+  const session = await openSession(hinting, { ...options, namespace });
   const handleOn = (output: Pick<Progress, "write">): ProjectHandle => ({
     client: session.client,
     clock: systemClock,
@@ -192,13 +183,6 @@ function connectionOf(
     session,
     handle: quietIf(isQuiet, handleOn(io)),
     perform: (title, work) => withProgress(io, title, (progress) => work(quietIf(isQuiet, handleOn(progress)))),
-    async lock() {
-      const locked = await lockSession(io, options, session, releaseContextOf(handleOn(io)));
-      return {
-        ...connectionOf(io, options, project, locked),
-        [Symbol.asyncDispose]: () => locked[Symbol.asyncDispose](),
-      };
-    },
   };
 }
 

@@ -33,8 +33,7 @@ async function composePull(io: Io, args: readonly string[], options: Options): P
     project.name,
   );
   await ensureNamespace(connection.handle);
-  await using locked = await connection.lock();
-  const { handle, perform } = locked;
+  const { handle, perform } = connection;
   const images = await readProjectPins(handle, loaded.withAllProfiles);
   const services = (args.length > 0 ? args : Object.keys(project.services)).map((name) => ({
     project,

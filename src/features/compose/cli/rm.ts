@@ -18,7 +18,7 @@ export const composeRmCommand = syntax.runs("destructive", composeRm);
 
 async function composeRm(io: Io, args: readonly string[], options: Options): Promise<number> {
   const selection = await resolveServiceSelection(io, options, args);
-  const { handle, lock } = await connectToProject(io, options, selection.project);
+  const { handle, perform } = await connectToProject(io, options, selection.project);
   const snapshot = await takeProjectSnapshot(handle);
   const services = workloadsOf(snapshot, selection.services)
     .filter((each) => options.stop || isServiceDown(snapshot, each))
@@ -29,8 +29,7 @@ async function composeRm(io: Io, args: readonly string[], options: Options): Pro
   }
   const isForced = options.force || options.yes;
   if (!isForced && !(await isConfirmed(io, `Remove ${services.join(", ")}?`))) return 1;
-  await using locked = await lock();
-  await locked.perform(`removing ${services.join(", ")}`, (own) =>
+  await perform(`removing ${services.join(", ")}`, (own) =>
     down(own, { services, isDeleted: () => false, deletesAnonymous: options.volumes }),
   );
   return 0;

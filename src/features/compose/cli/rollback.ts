@@ -1,10 +1,9 @@
-import { type Consent, defineCommand, type Io, type OptionsOf, parseIntegerFlag, type Plan } from "#cli/index.ts";
-import { commandPlanOf } from "#features/releases/cli/index.ts";
-import { planRollback } from "#features/releases/api/index.ts";
+import { type Consent, defineCommand, type Io, type OptionsOf, type Plan } from "#cli/index.ts";
+import { planRollbackCommand } from "#features/releases/cli/index.ts";
 import { composeApplicationOf } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { connectToProject, describeTarget, projectNameOf } from "./project.ts";
-import { waitTimeoutFlag, withinWaitTimeout } from "./wait.ts";
+import { waitTimeoutFlag, waitTimeoutMsOf } from "./wait.ts";
 
 const syntax = defineCommand(
   "rollback [release]",
@@ -23,24 +22,17 @@ export const composeRollbackCommand = syntax.plans(composeRollback);
 
 async function composeRollback(
   io: Io,
-  text: string | undefined,
+  release: string | undefined,
   options: OptionsOf<typeof syntax> & Consent,
 ): Promise<Plan> {
-  const number = text === undefined ? undefined : parseIntegerFlag("RELEASE", text);
   const connection = await connectToProject(io, options, projectNameOf(options));
-  const { handle } = connection;
-  const keepsVariables = options.keepEnv;
-  const plan = await planRollback(composeApplicationOf(handle), { number, keepsVariables });
-  return commandPlanOf(io, plan, describeTarget(connection), async () => {
-    await using locked = await connection.lock();
-    return await locked.perform(`rolling back ${handle.project}`, (own) =>
-      withinWaitTimeout(own, options, async (limited) => {
-        const current = await planRollback(composeApplicationOf(limited), {
-          number: plan.target.number,
-          keepsVariables,
-        });
-        return current.apply(options.yes ? "all" : plan.risks);
-      }),
-    );
+  const { handle, perform } = connection;
+  return planRollbackCommand(io, {
+    ...options,
+    application: composeApplicationOf(handle),
+    subject: describeTarget(connection),
+    release,
+    timeoutMs: waitTimeoutMsOf(options),
+    perform: (work) => perform(`rolling back ${handle.project}`, (own) => work(composeApplicationOf(own))),
   });
 }

@@ -1,11 +1,11 @@
 import { resourceReferences } from "#api/client/index.ts";
 import { aliasesAnnotation, type Draft } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
+import { executePlan } from "#cli/commands/index.ts";
 import { podStreamPath, runRemoteCommand } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, parseEnvVariable, UsageError, withProgress } from "#cli/index.ts";
 import { raceTimeout } from "#lib/base/index.ts";
 import { deleteObject, listReleases } from "#features/releases/api/index.ts";
-import { readReleaseSource } from "#features/releases/cli/index.ts";
 import {
   composeLabels,
   type ComposeService,
@@ -16,11 +16,10 @@ import {
   ProjectObserver,
   releaseContextOf,
   serviceTemplateOf,
-  up,
   withDependencies,
 } from "../api/index.ts";
 import { riskFlag, processFlags, projectFlags } from "./flags.ts";
-import { lockProject, type PrepareOptions, prepareProject, reviewProject } from "./prepare.ts";
+import { planProjectDeployment, type PrepareOptions, type ProjectDeployment } from "./prepare.ts";
 import { connectToProject, type ProjectConnection, orphanPolicyOf, readProject } from "./project.ts";
 import { usesTerminal } from "./terminal.ts";
 import { unsupportedFlags } from "./unsupported.ts";
@@ -69,37 +68,31 @@ async function composeRun(io: Io, name: string, args: readonly string[], options
   const changed = { ...loaded, project: { ...project, services } };
   const dependencies = needed.filter((each) => each !== name);
   // Docker would update the dependencies, but a one-off command must not undo a rollback.
-  const intentOf = async ({ handle }: ProjectConnection) => {
-    const isRolledBack = (await listReleases(releaseContextOf(handle))).at(-1)?.rollbackTo !== undefined;
-    const unchanged = isRolledBack ? dependencies : [];
-    return { services: dependencies, unchanged, prepared: [name], orphans: orphanPolicyOf(loaded, options) } as const;
+  const isRolledBack = (await listReleases(releaseContextOf(connection.handle))).at(-1)?.rollbackTo !== undefined;
+  const intent = {
+    services: dependencies,
+    unchanged: isRolledBack ? dependencies : [],
+    prepared: [name],
+    orphans: orphanPolicyOf(loaded, options),
+  } as const;
+  const finish: ProjectDeployment["finish"] = async (prepared, deploy) => {
+    const { images } = await connection.perform(`pulling ${name}`, (own) => pinProjectImages(own, prepared, [name]));
+    const conversion = prepared.retarget({ images });
+    await deploy(conversion);
+    const pod = await connection.handle.client.create(resourceReferences.pods, oneOffPod(conversion, name, options));
+    if (options.detach) return io.out(`${pod.metadata.name}\n`);
+    try {
+      return await converse(io, connection, pod);
+    } finally {
+      // Ctrl-C aborts the first session's requests, so clean up with a new session.
+      const persistent = { ...io, signal: new AbortController().signal };
+      if (options.rm || io.signal.aborted)
+        await deleteObject((await connectToProject(persistent, options, project.name)).handle, { ...pod, kind: "Pod" });
+    }
   };
-  const acceptedRisks = await reviewProject(io, connection, changed, {
-    ...(await intentOf(connection)),
-    yes: options.yes,
-  });
-  if (acceptedRisks === undefined) return 1;
-  await using locked = await lockProject(connection);
-  const source = await readReleaseSource(loaded.directory);
-  const prepared = await prepareProject(io, locked, changed, needed, { ...options, oneOff: name });
-  const { images } = await locked.perform(`pulling ${name}`, (own) => pinProjectImages(own, prepared, [name]));
-  const conversion = prepared.retarget({ images });
-  const settings = { ...(await intentOf(locked)), source, acceptedRisks };
-  await locked.perform(`preparing ${name}`, (own) => up(own, conversion, settings));
-  const pod = await locked.handle.client.create(resourceReferences.pods, oneOffPod(conversion, name, options));
-  await locked[Symbol.asyncDispose]();
-  if (options.detach) {
-    io.out(`${pod.metadata.name}\n`);
-    return 0;
-  }
-  try {
-    return await converse(io, connection, pod);
-  } finally {
-    // Ctrl-C aborts the first session's requests, so clean up with a new session.
-    const persistent = { ...io, signal: new AbortController().signal };
-    if (options.rm || io.signal.aborted)
-      await deleteObject((await connectToProject(persistent, options, project.name)).handle, { ...pod, kind: "Pod" });
-  }
+  return executePlan(io, options, (own) =>
+    planProjectDeployment(own, { ...options, connection, loaded: changed, intent, waits: false, finish }),
+  );
 }
 
 function withFlags(

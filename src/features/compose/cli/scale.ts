@@ -1,8 +1,8 @@
+import { executePlan } from "#cli/commands/index.ts";
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
-import { readReleaseSource } from "#features/releases/cli/index.ts";
-import { up, withDependencies } from "../api/index.ts";
+import { withDependencies } from "../api/index.ts";
 import { projectFlags, riskFlag } from "./flags.ts";
-import { lockProject, prepareProject, reviewProject } from "./prepare.ts";
+import { planProjectDeployment, type ProjectDeployment } from "./prepare.ts";
 import { connectToProject, readProject } from "./project.ts";
 import { parseScales, withScales } from "./scales.ts";
 
@@ -24,13 +24,8 @@ async function composeScale(io: Io, args: readonly string[], options: Options): 
   const services = options.deps ? withDependencies(loaded.project, named) : named;
   const intent = { services, unchanged: services.filter((name) => !scales.has(name)) };
   const connection = await connectToProject(io, options, loaded.project.name);
-  const acceptedRisks = await reviewProject(io, connection, loaded, { ...intent, yes: options.yes });
-  if (acceptedRisks === undefined) return 1;
-  await using locked = await lockProject(connection);
-  const conversion = await prepareProject(io, locked, loaded, services, {});
-  const source = await readReleaseSource(loaded.directory);
-  await locked.perform(`scaling ${named.join(", ")}`, (handle) =>
-    up(handle, conversion, { ...intent, source, acceptedRisks }),
+  const finish: ProjectDeployment["finish"] = async (conversion, deploy) => void (await deploy(conversion));
+  return executePlan(io, options, (own) =>
+    planProjectDeployment(own, { ...options, connection, loaded, intent, waits: false, finish }),
   );
-  return 0;
 }

@@ -1,31 +1,24 @@
+import { executePlan } from "#cli/commands/index.ts";
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
-import { formatData, formatUserCommand, isDataFormat } from "#cli/output/index.ts";
+import { formatUserCommand } from "#cli/output/index.ts";
 import { caDomainsRemedy, isInDomains, privateDomains } from "#features/ingress/api/routing/ca-domains.ts";
-import {
-  explainInterruption,
-  formatReleaseChanges,
-  formatRisks,
-  readReleaseSource,
-} from "#features/releases/cli/index.ts";
+import { describeNewRelease } from "#features/releases/cli/index.ts";
 import {
   type ConvertedProject,
   podContainerState,
-  previewUp,
   type ProjectSnapshot,
   servicePodsOf,
   stop,
-  up,
-  type UpPreview,
   withDependencies,
   workloadsOf,
 } from "../api/index.ts";
 import { riskFlag, projectFlags, timeoutFlag, timeoutSecondsOf } from "./flags.ts";
 import { ProjectLogs } from "./follow-logs.ts";
-import { lockProject, type PrepareOptions, prepareProject, reviewProject } from "./prepare.ts";
+import { planProjectDeployment, type PrepareOptions, type ProjectDeployment } from "./prepare.ts";
 import { connectToProject, describeTarget, type ProjectConnection, orphanPolicyOf, readProject } from "./project.ts";
 import { parseScales, withScales } from "./scales.ts";
 import { unsupportedFlags } from "./unsupported.ts";
-import { waitFlags, waitTimeoutMsOf, withinWaitTimeout } from "./wait.ts";
+import { waitFlags, waitTimeoutMsOf } from "./wait.ts";
 
 const syntax = defineCommand("up [service...]", "start or update the services, and show their logs")
   .inherits(projectFlags)
@@ -74,7 +67,7 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
   if (!options.recreate && (recreates || options.alwaysRecreateDeps))
     throw new UsageError("--no-recreate cannot be used with --force-recreate, --always-recreate-deps or -V");
   const timeoutSeconds = timeoutSecondsOf(options);
-  waitTimeoutMsOf(options);
+  const timeoutMs = waitTimeoutMsOf(options);
   if (options.output && !options.dryRun) throw new UsageError("-o formats the result of --dry-run; add that flag");
   const scales = parseScales(options.scale);
   const loaded = withScales(
@@ -97,59 +90,27 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
     services,
     recreated,
     timeoutSeconds,
-    waits: options.wait === true,
     orphans: orphanPolicyOf(loaded, options),
     renewsVolumes: options.renewAnonVolumes,
     unchanged: services.filter((name) => !updated.includes(name)),
-    source: await readReleaseSource(loaded.directory),
   } as const;
-  const acceptedRisks = options.dryRun
-    ? []
-    : await reviewProject(io, connection, loaded, { ...intent, yes: options.yes });
-  if (acceptedRisks === undefined) return 1;
-  const settings = { ...intent, acceptedRisks };
-  const explainUnchanged = explainInterruption(io, "No service was changed.");
-  await using locked = options.dryRun ? undefined : await lockProject(connection).catch(explainUnchanged);
-  const conversion = await prepareProject(io, locked ?? connection, loaded, services, options).catch(explainUnchanged);
-  if (locked === undefined) {
-    const preview = await previewUp(connection.handle, conversion, settings);
-    if (options.build || options.pull === "always")
-      notify("A dry run builds and pulls nothing. With the current images:");
-    io.out(isDataFormat(options.output) ? formatData(preview, options.output) : formatPreview(preview));
-    return 0;
-  }
-  const start = async () => {
-    // Following the logs does not need the lock.
-    await using held = locked;
-    const release = await held.perform(`starting ${project.name}`, (handle) =>
-      withinWaitTimeout(handle, options, (limited) => up(limited, conversion, settings)),
-    );
-    if (release) notify(`Release ${release.number} is deployed.`);
-    io.error(describeAddresses(conversion, services));
+  if (options.dryRun && (options.build || options.pull === "always"))
+    notify("A dry run builds and pulls nothing. With the current images:");
+  const waits = options.wait === true;
+  const finish: ProjectDeployment["finish"] = async (conversion, deploy) => {
+    const start = async (): Promise<void> => {
+      const number = await deploy(conversion);
+      if (number) notify(describeNewRelease(number, waits, "agent compose history"));
+      io.error(describeAddresses(conversion, services));
+    };
+    if (options.detach || waits) return start();
+    const shown = named.filter((name) => project.services[name]!.attach !== false);
+    return attach(io, connection, { start, options, services, shown });
   };
-  if (!options.detach && !options.wait)
-    return await attach(io, connection, {
-      start,
-      options,
-      services,
-      shown: named.filter((name) => project.services[name]!.attach !== false),
-    });
-  await start().catch(explainInterruption(io, partlyApplied));
-  return 0;
+  return executePlan(io, options, (own) =>
+    planProjectDeployment(own, { ...options, connection, loaded, intent, waits, timeoutMs, finish }),
+  );
 }
-
-const partlyApplied =
-  "The release may be partly applied, and rollouts that have begun continue.\n" +
-  'To complete it, run this command again. To revert it, find the last good release with "agent compose history", and roll back to it.';
-
-const formatPreview = ({ changes, restarts, starts, risks, edits }: UpPreview): string =>
-  formatReleaseChanges(changes) +
-  (edits.length > 0
-    ? `Would revert manual edits to: ${edits.map(({ kind, name }) => `${kind}/${name}`).join(", ")}\n`
-    : "") +
-  formatRisks(risks) +
-  (starts.length > 0 ? `Would start: ${starts.join(", ")}\n` : "") +
-  `Would restart: ${restarts.join(", ") || "nothing"}\n`;
 
 function describeAddresses({ services }: ConvertedProject, names: readonly string[]): string {
   const lines = names.flatMap((name) => services.get(name)!.urls.map((url) => `${name} is at ${url}\n`));

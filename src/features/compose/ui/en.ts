@@ -27,7 +27,8 @@ export const composeEnglish = {
     blank: (name, items) => `Empty ${items.join(", ")} in ${name}, wholly or in part. A variable may be missing.`,
     route: (name, items) => `Serve ${name} without its ${items.join(", ")}.`,
     host: (name, items) =>
-      `Apply the Ingress ${name} for ${items.join(", ")} with your permissions. Other users of the namespace can edit its releases and stored variables.`,
+      `Apply the Ingress ${name} for ${items.join(", ")} with your permissions. Other users of the namespace can make its releases and store its variables.`,
+    author: (name, items) => `Deploy ${items.join(", ")} as chosen by ${name}, and not by you.`,
     secret: (name, items) => `Revert ${items.join(", ")} in ${name}. An old password or key may no longer be valid.`,
     image: (name, items) => `Change the image of ${name}. It may not be able to read the data in ${items.join(", ")}.`,
   } satisfies Record<Risk["type"], (name: string, items: readonly string[]) => string>,

@@ -29,6 +29,7 @@ export const composeKorean: typeof composeEnglish = {
     route: (name, items) => `${name} 경로를 보호(${items.join(", ")}) 없이 공개합니다.`,
     host: (name, items) =>
       `인그레스 ${name}(${items.join(", ")})을 내 권한으로 적용합니다. 네임스페이스의 다른 사용자도 릴리스와 저장된 변수를 수정할 수 있습니다.`,
+    author: (name, items) => `내가 아니라 ${name} 사용자가 정한 ${items.join(", ")} 설정을 배포합니다.`,
     secret: (name, items) =>
       `${name}의 ${items.join(", ")} 값을 되돌립니다. 이전 비밀번호나 키는 더 이상 유효하지 않을 수 있습니다.`,
     image: (name, items) =>

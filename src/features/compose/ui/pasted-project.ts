@@ -1,8 +1,11 @@
 /** Deploys a pasted Compose file in two steps, so that the user can review an update before anything changes. */
 import { ensureNamespace } from "#api/client/index.ts";
-import { type Risk, withDeploymentLock } from "#features/releases/api/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { Risk } from "#features/releases/api/index.ts";
 import {
   ComposeError,
+  composeServiceOf,
+  type ConvertedProject,
   convertProject,
   findUpRisks,
   loadPastedProject,
@@ -11,8 +14,7 @@ import {
   prepareNamespace,
   type ProjectHandle,
   readClusterInventory,
-  readStoredVariables,
-  releaseContextOf,
+  loadWithStoredVariables,
   serviceImageOf,
   takeProjectSnapshot,
   toDnsLabel,
@@ -25,7 +27,7 @@ import {
   type ComposeSource,
   sourceBytesMax,
   type StoredComposeFile,
-  storeComposeFile,
+  storedFileSecretOf,
 } from "./stored-file.ts";
 
 export interface ProjectRef {
@@ -48,7 +50,7 @@ export interface ComposeDeployPlan extends OpenedProject {
   /** By what happens to the orphans. Call `deploy` only after the user has confirmed these risks. */
   readonly risks: Readonly<Record<"warn" | "remove", readonly Risk[]>>;
   readonly warnings: readonly string[];
-  /** Resolves when all services are healthy. The file is stored unless it was rejected before any service changed. */
+  /** Resolves when all services are healthy. The leader stores the file as part of the release. */
   deploy(options: { readonly removesOrphans: boolean }): Promise<void>;
 }
 
@@ -75,7 +77,7 @@ export async function planDeployment(
   const projectName = pastedProjectNameOf(pasted);
   const projectRef = { project: projectName, namespace: namespace ?? toDnsLabel(projectName) };
   const reading = handleOf(projectRef);
-  const { loaded, files } = loadPastedProject(pasted, await readStoredVariables(reading));
+  const { files, ...loaded } = await loadWithStoredVariables(reading, (stored) => loadPastedProject(pasted, stored));
   const { project, withAllProfiles } = loaded;
   const [survey, opened] = await Promise.all([readClusterInventory(reading, withAllProfiles), openProject(reading)]);
   const conversion = convertProject(loaded, files, survey);
@@ -85,28 +87,30 @@ export async function planDeployment(
   }
 
   const services = Object.keys(project.services);
-  const risksOf = (orphans: "warn" | "remove") => findUpRisks(reading, conversion, { services, orphans });
+  const risksOf = (orphans: "warn" | "remove") => findUpRisks(reading, survey.state, conversion, { services, orphans });
   const risks = { warn: await risksOf("warn"), remove: await risksOf("remove") };
-  const deploy = async (handle: ProjectHandle, removesOrphans: boolean) => {
-    const before = await openProject(handle);
-    if (before.stored?.resourceVersion !== opened.stored?.resourceVersion)
+  const deploy: ComposeDeployPlan["deploy"] = async ({ removesOrphans }) => {
+    const handle = handleOf(projectRef);
+    await ensureNamespace(handle);
+    if ((await readStoredFile(handle))?.resourceVersion !== opened.stored?.resourceVersion)
       throw new ComposeError("the stored file has changed since the review; review your changes again");
     const orphans = removesOrphans ? "remove" : "warn";
     await prepareNamespace(handle, conversion, { isLocal: namespace === undefined, services });
     // Another deployment may have run since the review.
     const current = conversion.retarget(await readClusterInventory(handle, withAllProfiles));
-    const [outcome] = await Promise.allSettled([
-      up(handle, current, {
-        services,
-        waits: true,
-        acceptedRisks: risks[orphans],
-        orphans,
-      }),
-    ]);
-    const { fingerprint } = await openProject(handle);
-    if (outcome.status === "fulfilled" || fingerprint !== before.fingerprint)
-      await storeComposeFile(handle, { ...pasted, fingerprint }, before.stored);
-    if (outcome.status === "rejected") throw outcome.reason;
+    const attachmentsOf = ({ services: converted }: ConvertedProject): readonly KubeObject[] => {
+      const declared = Array.from(converted.values(), ({ workload }) => workload);
+      const left = opened.workloads.filter((each) => !converted.has(composeServiceOf(each)!));
+      const kept = removesOrphans ? left.filter((each) => orphansOf(conversion, [each]).length === 0) : left;
+      return [
+        storedFileSecretOf(
+          handle,
+          { ...pasted, fingerprint: projectFingerprintOf([...declared, ...kept]) },
+          opened.stored,
+        ),
+      ];
+    };
+    await up(handle, current, { services, orphans }, { accepted: risks[orphans], attachmentsOf });
   };
   return {
     ...opened,
@@ -115,10 +119,6 @@ export async function planDeployment(
     orphans: orphansOf(conversion, opened.workloads),
     risks,
     warnings: conversion.warnings,
-    async deploy({ removesOrphans }) {
-      const handle = handleOf(projectRef);
-      await ensureNamespace(handle);
-      await withDeploymentLock(releaseContextOf(handle), (client) => deploy({ ...handle, client }, removesOrphans));
-    },
+    deploy,
   };
 }

@@ -60,13 +60,12 @@ export async function readStoredFile(handle: ProjectHandle): Promise<StoredCompo
   };
 }
 
-/** Rejects with a Conflict or AlreadyExists error if the stored file is no longer `replaced`. */
-export async function storeComposeFile(
+export function storedFileSecretOf(
   handle: ProjectHandle,
   { file, variables, fingerprint }: ComposeSource & Pick<StoredComposeFile, "fingerprint">,
   replaced: StoredComposeFile | undefined,
-): Promise<void> {
-  const { client, project, namespace } = handle;
+): Draft<Secret> {
+  const { project } = handle;
   const previous = replaced?.file === file && replaced.variables === variables ? replaced.previous : replaced;
   const texts = {
     name: project,
@@ -76,13 +75,12 @@ export async function storeComposeFile(
     ...(previous && { "previous.compose.yaml": previous.file, "previous.env": previous.variables }),
   };
   const labels = { [composeLabels.project]: projectLabel(project) };
-  const secret: Draft<Secret> = {
-    metadata: { name: secretNameOf(handle), namespace, labels, resourceVersion: replaced?.resourceVersion },
+  return {
+    apiVersion: "v1",
+    kind: "Secret",
+    metadata: { name: secretNameOf(handle), labels },
     data: Object.fromEntries(Object.entries(texts).map(([key, text]) => [key, encodeSecretText(text)])),
   };
-  await (replaced
-    ? client.update(resourceReferences.secrets, secret)
-    : client.create(resourceReferences.secrets, secret));
 }
 
 /** Changes when a service is added, removed, updated or rolled back, but not when it is restarted, stopped or scaled. */

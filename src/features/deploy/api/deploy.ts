@@ -1,156 +1,149 @@
-/** Declares an application to the release engine. The caller of a function that writes holds the deployment lock. */
-import {
-  type Application,
-  applicationManifestsOf,
-  managedByDeployLabel,
-  releaseOfLabel,
-} from "#api/application/index.ts";
-import { resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
+/** Declares an application to the release engine. */
+import { type Application, applicationManifestsOf, managedByDeployLabel } from "#api/application/index.ts";
 import { fnv1a32, isDigestReference, type KubeObject, podTemplateOf } from "#api/index.ts";
 import {
-  type AcceptedRisks,
   type ApplicationState,
+  authorsOf,
+  cancelReleases,
   contentHashOf,
   type Declaration,
+  declaredObjectsOf,
   deleteHistory,
   deleteObject,
+  type DeploymentPlan,
+  findAuthorRisks,
   findObject,
   ImagePins,
   isClaim,
   isConfig,
   isWorkload,
-  listApplicationObjects,
   type ManagedApplication,
-  mergePatch,
   pinImage,
-  pinsNameOf,
-  planRelease,
   readApplicationState,
+  type ReleaseContext,
   ReleaseError,
   type ReleaseSource,
   resourceOf,
-  type Rollout,
-  settingsNameOf,
+  type SubmitOptions,
+  submitRelease,
 } from "#features/releases/api/index.ts";
-import { type DeployHandle, waitForDeployment } from "./wait.ts";
+import { applyChange, inheritedSettingsOf, type SettingsChange } from "./change.ts";
+import { deployedApplicationOf } from "./settings.ts";
 
-const { configMaps, deployments, secrets } = resourceReferences;
+export interface DeployHandle
+  extends Omit<ReleaseContext, "application">, Pick<ManagedApplication, "name" | "report"> {}
 
-/** @param timeoutMs how long a rollback waits for its pods */
-export function deployApplicationOf(handle: DeployHandle, timeoutMs?: number): ManagedApplication {
+/** The source of an order. The leader applies `change` to the settings that it finds. */
+export interface DeploySource extends ReleaseSource {
+  readonly change: SettingsChange;
+  /** What the image's name stood for when the order was made. */
+  readonly pinned?: { readonly name: string; readonly reference: string };
+  readonly mustBeNew?: boolean;
+}
+
+export function deployApplicationOf(handle: DeployHandle): ManagedApplication {
   const { name } = handle;
-  const application: ManagedApplication = {
+  return {
     ...handle,
+    tool: "deploy",
     application: `deploy-${name.length <= 56 ? name : `${name.slice(0, 48)}-${fnv1a32(name).toString(36)}`}`,
     labels: { app: name, [managedByDeployLabel.label]: managedByDeployLabel.value },
     title: name,
-    commands: { history: `agent deploy ${name} --history`, rollback: `agent deploy ${name} --rollback` },
+    historyCommand: `agent deploy ${name} --history`,
     describeConflict: (foreign) =>
       `${subjectOf(foreign)} exists, and was not created by "agent deploy"; choose another name`,
-    removeWorkload: (workload) => deleteObject(handle, workload),
     isTask: () => false,
-    async restore(rollout) {
-      await writeDeployment(application, rollout, name);
-      await waitForDeployment(handle, timeoutMs);
-    },
   };
-  return application;
 }
 
 /** Names an object as kubectl does. */
-export const subjectOf = (object: KubeObject): string =>
+const subjectOf = (object: KubeObject): string =>
   `${[object.kind!.toLowerCase(), resourceOf(object).group].filter(Boolean).join(".")}/${object.metadata.name}`;
 
-/** Pure. Claims are never stale, because they hold data. */
-export function declareApplication(
-  { present, settings }: ApplicationState,
-  application: Application,
-  imageIds?: string,
-): Declaration {
-  const applied = applicationManifestsOf(application, {
-    imageIds,
-    hashOf: (data) => contentHashOf(settings.key, data),
-  });
-  return { applied, stale: present.filter((each) => !isClaim(each) && !findObject(applied, each)) };
-}
-
-/** Pins the image, and checks the objects. With `dryRun`, it writes nothing, and needs no lock. */
-export async function planDeploy(
-  handle: DeployHandle,
-  settingsOf: (state: ApplicationState) => Application,
-  {
-    dryRun = false,
-    pull = false,
-    waits = true,
-    source,
-  }: { dryRun?: boolean; pull?: boolean; waits?: boolean; source?: ReleaseSource } = {},
-) {
-  const managed = deployApplicationOf(handle);
-  // The garbage collector may not have caught up with an earlier application of this name.
-  if (!dryRun && !(await listApplicationObjects(managed)).some(isWorkload)) await deleteHistory(managed);
-  const state = await readApplicationState(managed);
-  const application = settingsOf(state);
-  const podSpec = applicationManifestsOf(application).map(podTemplateOf).find(Boolean)!.spec;
-  const image = await pinImage(managed, application.image, { podSpec, dryRun, policy: pull ? "Always" : undefined });
-  const imageIds = isDigestReference(image) ? undefined : (await ImagePins.read(managed)).unpinnedIdsOf(image);
-  const declaration = { ...declareApplication(state, { ...application, image }, imageIds), ...source, waits };
-  const plan = await planRelease(managed, state, declaration);
+/** Changes nothing. Claims are never stale, because they hold data. */
+export async function declareApplication(
+  managed: ManagedApplication,
+  state: ApplicationState,
+  { change, pinned, mustBeNew, ...source }: DeploySource,
+): Promise<Declaration> {
+  const { present, settings } = state;
+  if (mustBeNew && present.some(isWorkload))
+    throw new ReleaseError(`the application "${managed.name}" already exists; choose another name`);
+  const deployed = deployedApplicationOf(state);
+  const application = applyChange(managed.name, change, deployed);
+  const authors = [
+    ...new Set(
+      declaredObjectsOf(state).flatMap(({ manifest, release }) =>
+        isConfig(manifest) ? [] : authorsOf(state, release),
+      ),
+    ),
+  ];
+  const inherited = deployed ? inheritedSettingsOf(change, application, deployed) : [];
+  const [pins, risks] = await Promise.all([
+    ImagePins.read(managed),
+    findAuthorRisks(managed, () => inherited.map((item) => [item, authors])),
+  ]);
+  const image = pinned?.name === application.image ? pinned.reference : pins.resolve(application.image);
+  const applied = applicationManifestsOf(
+    { ...application, image },
+    { imageIds: pins.unpinnedIdsOf(image), hashOf: (data) => contentHashOf(settings.key, data) },
+  );
+  const stale = present.filter((each) => !isClaim(each) && !findObject(applied, each));
+  const { commit, subject } = source;
   return {
-    ...plan,
-    application,
-    objects: [...declaration.applied, ...declaration.stale].filter((each) => !isConfig(each)),
-    /** The release has succeeded if `wait` resolves. */
-    apply: (accepted: AcceptedRisks, wait: () => Promise<void>) =>
-      plan.apply(accepted, async (rollout) => {
-        await writeDeployment(managed, rollout, handle.name);
-        await wait();
-      }),
+    commit,
+    subject,
+    source: source.source,
+    applied,
+    stale,
+    risks,
+    authors: risks.length === 0 && inherited.length > 0 ? authors : [],
   };
 }
 
-async function writeDeployment(application: ManagedApplication, rollout: Rollout, name: string): Promise<void> {
-  for (const workload of rollout.workloads) await rollout.write(workload);
-  await adoptRecords(application, name);
+/** Returns what happens to each object, in the words of `kubectl apply`. */
+export function objectOutcomesOf({
+  declaration: { applied, stale },
+  changes,
+}: DeploymentPlan): readonly (readonly [string, string])[] {
+  const outcomes = { create: "created", update: "configured", delete: "deleted", none: "unchanged" };
+  return [...applied, ...stale]
+    .filter((each) => !isConfig(each))
+    .map((object) => {
+      const change = changes.find(({ kind, name }) => kind === object.kind && name === object.metadata.name);
+      return [subjectOf(object), outcomes[change?.action ?? "none"]];
+    });
 }
 
-/** Makes the Deployment the owner of the records and variables, so that they go away however it is deleted. */
-async function adoptRecords(application: ManagedApplication, name: string): Promise<void> {
-  const { client, namespace } = application;
-  const [deployment, records, objects] = await Promise.all([
-    client.get(deployments, { namespace, name }),
-    client.list(configMaps, { namespace, labelSelector: `${releaseOfLabel}=${application.application}` }),
-    listApplicationObjects(application),
-  ]);
-  const orphans = [...records.items, ...objects.filter(isConfig)].filter(({ metadata }) => !metadata.ownerReferences);
-  const others = [
-    { kind: configMaps.kind, metadata: pinsNameOf(application) },
-    { kind: secrets.kind, metadata: settingsNameOf(application) },
-  ];
-  const ownerReferences = [{ apiVersion: "apps/v1", kind: "Deployment", name, uid: deployment.metadata.uid }];
-  for (const each of [...orphans, ...others])
-    await undefinedIfNotFound(mergePatch(application, each, { metadata: { ownerReferences } }));
+/** Has a node pull the image, unless it has a digest. */
+export async function withPinnedImage(
+  managed: ManagedApplication,
+  application: Application,
+  source: DeploySource,
+): Promise<DeploySource> {
+  const { image: name } = application;
+  const policy = source.change.pull ? "Always" : undefined;
+  if (isDigestReference(name) && !policy) return source;
+  const podSpec = applicationManifestsOf(application).map(podTemplateOf).find(Boolean)!.spec;
+  return { ...source, pinned: { name, reference: await pinImage(managed, name, { podSpec, policy }) } };
 }
 
-/** Deploys an application unless it exists, and waits until it is ready. */
+/** Deploys an application unless it exists. */
 export async function createApplication(
   handle: DeployHandle,
   application: Application,
-  onApplied: () => void,
+  options: SubmitOptions,
 ): Promise<void> {
-  const plan = await planDeploy(handle, ({ present }) => {
-    if (present.some(isWorkload))
-      throw new ReleaseError(`the application "${handle.name}" already exists; choose another name`);
-    return application;
-  });
-  await plan.apply([], () => {
-    onApplied();
-    return waitForDeployment(handle);
-  });
+  const managed = deployApplicationOf(handle);
+  const change = { ...application, env: [...application.env], internal: application.hosts.length === 0, unset: [] };
+  const source = await withPinnedImage(managed, application, { change, mustBeNew: true });
+  await submitRelease(managed, { action: "Deploy", source }, options);
 }
 
 /** Keeps the volumes. The Deployment is deleted last, so that the application keeps its page if a step fails. */
 export async function removeApplication(handle: DeployHandle): Promise<void> {
   const application = deployApplicationOf(handle);
+  await cancelReleases(application);
   const objects = (await readApplicationState(application)).present.filter((each) => !isClaim(each) && !isConfig(each));
   const { workloads = [], others = [] } = Object.groupBy(objects, (each) =>
     isWorkload(each) ? "workloads" : "others",

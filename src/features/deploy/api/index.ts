@@ -1,10 +1,4 @@
-export {
-  createApplication,
-  declareApplication,
-  deployApplicationOf,
-  planDeploy,
-  removeApplication,
-  subjectOf,
-} from "./deploy.ts";
+export { applyChange, deployExample, type SettingsChange } from "./change.ts";
+export * from "./deploy.ts";
+export { readRollout } from "./rollout.ts";
 export { deployedApplicationOf } from "./settings.ts";
-export { type DeployHandle, listNewestPods } from "./wait.ts";

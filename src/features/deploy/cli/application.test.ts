@@ -1,14 +1,14 @@
 import { expect, test } from "bun:test";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import { type Application, applicationManifestsOf } from "#api/application/index.ts";
-import { type ApplicationFlags, parseApplication } from "./application.ts";
+import { applyChange } from "../api/index.ts";
+import { type ApplicationFlags, parseSettingsChange, requireValidName } from "./application.ts";
 
-const parse = (flags: Partial<ApplicationFlags>, words = ["shop"], deployed?: Application) =>
-  parseApplication(
-    words,
-    { image: "shop:1", host: [], env: [], envFile: [], volume: [], unset: [], ...flags },
-    deployed,
-  );
+function parse(flags: Partial<ApplicationFlags>, [name, ...args] = ["shop"], deployed?: Application) {
+  requireValidName(name);
+  const given = { image: "shop:1", host: [], env: [], envFile: [], volume: [], unset: [], ...flags };
+  return applyChange(name, parseSettingsChange(args, given), deployed);
+}
 const kindsOf = (flags: Partial<ApplicationFlags>) => applicationManifestsOf(parse(flags)).map(({ kind }) => kind);
 
 test("a port adds a Service and an Ingress, and a volume adds a PVC", () => {

@@ -1,14 +1,15 @@
 /** Parses and validates the flags of `agent deploy`. Flags that `docker run` also has behave the same. */
 import { readFileSync } from "node:fs";
 import { posix } from "node:path";
-import type { Application } from "#api/application/index.ts";
 import { checkDns1035Label, checkDns1123Subdomain, tryParseQuantity } from "#api/index.ts";
 import { parseEnvVariable, parseIntegerFlag, UsageError } from "#cli/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { normalizeImageName } from "#node/runtime/images/index.ts";
+import { deployExample, type SettingsChange } from "../api/index.ts";
 
 export interface ApplicationFlags {
   readonly image?: string;
+  readonly pull?: boolean;
   readonly port?: string;
   readonly host: readonly string[];
   readonly internal?: boolean;
@@ -20,75 +21,40 @@ export interface ApplicationFlags {
   readonly unset: readonly string[];
 }
 
-const example = "agent deploy shop --image shop:1 --port 8080";
-
-/** Returns the settings of `deployed` with the changes that the command line mentions. */
-export function parseApplication(
-  [name, ...args]: readonly string[],
-  flags: ApplicationFlags,
-  deployed?: Application,
-): Application {
-  const { image = deployed?.image } = flags;
-  if (name === undefined || image === undefined) throw new UsageError(`name the application and its image: ${example}`);
-  requireValidName(name);
-  if (normalizeImageName(image) === undefined)
+export function parseSettingsChange(args: readonly string[], flags: ApplicationFlags): SettingsChange {
+  const { image, pull, internal, unset } = flags;
+  if (image !== undefined && normalizeImageName(image) === undefined)
     throw new UsageError(`${JSON.stringify(image)} is not an image name such as shop:1`);
-  const kept = withoutUnset(deployed, flags.unset);
-  const port = flags.port === undefined ? kept.port : parsePort(flags.port);
-  const added = flags.volume.map(parseVolume);
-  if (new Set(added.map(({ path }) => path)).size < added.length)
-    throw new UsageError("--volume specifies the same path twice");
-  const volumes = new Map(kept.volumes.map((volume) => [volume.path, volume]));
-  for (const { path, size, storageClass } of added) {
-    const before = volumes.get(path);
-    if (before && storageClass !== undefined && storageClass !== before.storageClass)
-      throw new UsageError(
-        `the class of ${path} cannot change; to replicate it, omit the class and run "agent volume move CLAIM --replicate"`,
-      );
-    volumes.set(path, { ...before, path, size: size ?? before?.size ?? "1Gi", ...(storageClass && { storageClass }) });
-  }
-  return {
-    name,
-    image,
-    args: args.length > 0 ? args : kept.args,
-    port,
-    volumes: [...volumes.values()],
-    hosts: hostsOf(name, flags, { ...kept, port }, deployed?.port === undefined),
-    env: new Map([...kept.env, ...withEnvFilesRead(flags).env.map(parseEnvVariable)]),
-    replicas: flags.replicas === undefined ? kept.replicas : parseIntegerFlag("--replicas", flags.replicas),
-    memory: flags.memory === undefined ? kept.memory : parseSize("--memory", flags.memory),
-  };
-}
-
-export function requireValidName(name: string | undefined): asserts name is string {
-  if (name === undefined) throw new UsageError(`name the application and its image: ${example}`);
-  if (checkDns1035Label(name).length > 0)
-    throw new UsageError(
-      `${JSON.stringify(name)} is not a valid application name; use a-z, 0-9 and -, as in: ${example}`,
-    );
-}
-
-/** A setting that is already absent is not an error, so that a script can run again. */
-function withoutUnset(
-  deployed: Partial<Application> = {},
-  unset: readonly string[],
-): Omit<Application, "name" | "image"> {
   const wrong = unset.find((each) => !/^(args|port|memory|replicas|(env|host|volume)=.+)$/.test(each));
   if (wrong !== undefined)
     throw new UsageError(
       `--unset takes env=NAME, host=NAME, volume=PATH, args, port, memory or replicas, not ${JSON.stringify(wrong)}`,
     );
-  const isKept = (setting: string) => !unset.some((each) => each.replace(/\/+$/, "") === setting);
-  const { args = [], hosts = [], env = [], volumes = [], port, memory, replicas } = deployed;
+  const volumes = flags.volume.map(parseVolume);
+  if (new Set(volumes.map(({ path }) => path)).size < volumes.length)
+    throw new UsageError("--volume specifies the same path twice");
+  if (internal && flags.host.length > 0) throw new UsageError("use --host or --internal, not both");
   return {
-    args: isKept("args") ? args : [],
-    port: isKept("port") ? port : undefined,
-    memory: isKept("memory") ? memory : undefined,
-    replicas: isKept("replicas") ? replicas : 1,
-    hosts: hosts.filter((host) => isKept(`host=${host}`)),
-    env: new Map([...env].filter(([key]) => isKept(`env=${key}`))),
-    volumes: volumes.filter(({ path }) => isKept(`volume=${path}`)),
+    image,
+    pull,
+    internal,
+    unset,
+    args,
+    volumes,
+    port: flags.port === undefined ? undefined : parsePort(flags.port),
+    hosts: flags.host.map((each) => parseHost(each.toLowerCase())),
+    env: [...flags.envFile.flatMap(readEnvFile), ...flags.env].map(parseEnvVariable),
+    replicas: flags.replicas === undefined ? undefined : parseIntegerFlag("--replicas", flags.replicas),
+    memory: flags.memory === undefined ? undefined : parseSize("--memory", flags.memory),
   };
+}
+
+export function requireValidName(name: string | undefined): asserts name is string {
+  if (name === undefined) throw new UsageError(`name the application and its image: ${deployExample}`);
+  if (checkDns1035Label(name).length > 0)
+    throw new UsageError(
+      `${JSON.stringify(name)} is not a valid application name; use a-z, 0-9 and -, as in: ${deployExample}`,
+    );
 }
 
 function parsePort(text: string): number {
@@ -97,28 +63,10 @@ function parsePort(text: string): number {
   throw new UsageError(`specify only the container port: --port ${inner}. Clients reach it on port 443 of --host`);
 }
 
-function hostsOf(
-  name: string,
-  { host, internal }: ApplicationFlags,
-  { port, hosts: kept }: Pick<Application, "port" | "hosts">,
-  isNewPort: boolean,
-): readonly string[] {
-  const local = `${name}.localhost`;
-  if (host.length === 0) return port === undefined || internal ? [] : isNewPort ? [local] : kept;
-  if (port === undefined) throw new UsageError("--host needs --port, the port that the application listens on");
-  if (internal) throw new UsageError("use --host or --internal, not both");
-  const hosts = [...new Set([...kept.filter((each) => each !== local), ...host.map((each) => each.toLowerCase())])];
-  const wrong = hosts.find((each) => checkDns1123Subdomain(each).length > 0 || /^[\d.]+$/.test(each));
-  if (wrong === undefined) return hosts;
-  throw new UsageError(`--host takes a DNS name such as shop.example.com, not ${JSON.stringify(wrong)}`);
+function parseHost(host: string): string {
+  if (checkDns1123Subdomain(host).length === 0 && !/^[\d.]+$/.test(host)) return host;
+  throw new UsageError(`--host takes a DNS name such as shop.example.com, not ${JSON.stringify(host)}`);
 }
-
-/** Moves the lines of the env files into `env`. A pipe, such as /dev/stdin, can be read only once. */
-export const withEnvFilesRead = (flags: ApplicationFlags): ApplicationFlags => ({
-  ...flags,
-  env: [...flags.envFile.flatMap(readEnvFile), ...flags.env],
-  envFile: [],
-});
 
 function readEnvFile(path: string): readonly string[] {
   try {

@@ -12,6 +12,7 @@ import {
   type Io,
   type OptionsOf,
   parseDuration,
+  type Report,
   UsageError,
   withProgress,
 } from "#cli/index.ts";
@@ -23,22 +24,31 @@ import { caDomainsRemedy, isInDomains } from "#features/ingress/api/routing/ca-d
 import { probeHttpsHost, type HttpsTarget, readIngressCa } from "#features/ingress/cli/https.ts";
 import { errorMessage, isLoopbackIp, joinHostPort, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import {
-  type AcceptedRisks,
-  type ApplicationState,
+  FailedReleaseError,
   findRisks,
+  planRelease,
   readApplicationState,
+  submitRelease,
 } from "#features/releases/api/index.ts";
 import {
-  confirmRisks,
+  describeNewRelease,
   describeReleaseTarget,
   formatRisks,
   formatReleaseChanges,
-  lockSession,
   readReleaseSource,
+  releasePlanOf,
+  type WithConsent,
 } from "#features/releases/cli/index.ts";
-import { type ApplicationFlags, parseApplication, requireValidName, withEnvFilesRead } from "./application.ts";
-import { awaitRollout, type RolloutOutcome } from "./await-rollout.ts";
-import { declareApplication, deployApplicationOf, deployedApplicationOf, planDeploy, subjectOf } from "../api/index.ts";
+import { type ApplicationFlags, parseSettingsChange, requireValidName } from "./application.ts";
+import {
+  applyChange,
+  declareApplication,
+  deployApplicationOf,
+  deployedApplicationOf,
+  objectOutcomesOf,
+  readRollout,
+  withPinnedImage,
+} from "../api/index.ts";
 import { deployHandleOf, planApplicationRollback, showDeployHistory } from "./releases.ts";
 
 const syntax = defineCommand(
@@ -67,7 +77,7 @@ const syntax = defineCommand(
     "remove env=NAME, host=NAME, volume=PATH, args, port, memory or replicas; repeatable",
   )
   .option("--timeout <duration>", "how long to wait before giving up (default: 5m)")
-  .option("--no-wait", "do not wait for the pods to run; the release shows as Applied")
+  .option("--no-wait", "do not wait for the pods to run; --history shows the outcome")
   .option("--history", "list the application's releases")
   .option("--rollback [release]", "restore a release (default: the previous one that succeeded)")
   .option("--keep-env", "with --rollback, keep the current environment variables")
@@ -99,7 +109,6 @@ interface Run {
   readonly session: Session;
   readonly catalog: ProblemCatalog;
   readonly application: Application;
-  readonly settingsOf: (state: ApplicationState) => Application;
   readonly options: Options;
   readonly name: ObjectName;
 }
@@ -114,25 +123,9 @@ async function deploy(
   const timeoutMs = parseDuration(options.timeout ?? "5m");
   const { dryRun = "none", output, history, rollback } = options;
   if (history || rollback !== undefined) {
-    const { image, port, host, env, envFile, volume, replicas, memory, internal, acmeEmail, pull, wait, unset } =
-      options;
-    const others = [
-      args,
-      image,
-      port,
-      host,
-      env,
-      envFile,
-      volume,
-      replicas,
-      memory,
-      internal,
-      acmeEmail,
-      pull,
-      unset,
-      wait === false,
-    ];
-    if (name === undefined || (history && rollback) || others.flat().some(Boolean))
+    const { image, port, host, env, envFile, volume, replicas, memory, internal, acmeEmail, pull, unset } = options;
+    const others = [args, image, port, host, env, envFile, volume, replicas, memory, internal, acmeEmail, pull, unset];
+    if (name === undefined || (history && rollback) || options.wait === false || others.flat().some(Boolean))
       throw new UsageError("--history and --rollback take only the application's name: agent deploy shop --rollback");
     if (history) return showDeployHistory(io, name, options);
     return executePlan(io, { ...options, dryRun: dryRun !== "none" }, (own) =>
@@ -144,94 +137,56 @@ async function deploy(
   if (options.acmeEmail !== undefined && options.host.length === 0) {
     throw new UsageError("--acme-email needs --host with a public DNS name that points to this cluster");
   }
+  const change = parseSettingsChange(args, options);
   if (output !== undefined) {
     if (dryRun !== "client") throw new UsageError(`-o prints the objects and changes nothing; add --dry-run`);
-    const manifests = applicationManifestsOf(parseApplication([name, ...args], options));
+    const manifests = applicationManifestsOf(applyChange(name, change));
     io.out(output === "json" ? formatList(manifests, "json") : manifests.map((each) => dumpYaml(each)).join("---\n"));
     return 0;
   }
   const session = await openSession(io, options);
-  const flags = withEnvFilesRead(options);
-  const settingsOf = (state: ApplicationState) => {
-    const deployed = deployedApplicationOf(state);
-    // Without --image, the digest is kept unless it is to be pulled again.
-    const image = options.pull ? deployed?.image.replace(/(:[\w.-]+|^[^:]*)@.*/, "$1") : deployed?.image;
-    return parseApplication([name, ...args], flags, deployed && { ...deployed, image: image! });
-  };
-  const state = await readApplicationState(deployApplicationOf(deployHandleOf(io, session, name)));
-  const application = settingsOf(state);
-  const run = { io, catalog, session, application, settingsOf, options, name: { namespace: session.namespace, name } };
+  const applicationOf = (own: Partial<Io> = {}) =>
+    deployApplicationOf(deployHandleOf({ ...io, ...own }, session, name));
+  const [state, checkout] = await Promise.all([
+    readApplicationState(applicationOf()),
+    readReleaseSource(process.cwd()),
+  ]);
+  const application = applyChange(name, change, deployedApplicationOf(state));
+  const run = { io, catalog, session, application, options, name: { namespace: session.namespace, name } };
   io.error(`Deploying ${describeReleaseTarget(name, session)}\n`);
   if (hasLiteralPassword(args))
     io.error("Warning: the namespace's viewers can read the password in the arguments; pass it with --env instead\n");
-  if (dryRun !== "none") {
-    const plan = await planRun(run);
-    reportObjects(run, plan);
-    io.out(`\n${formatReleaseChanges(plan.changes)}${formatRisks(plan.risks)}`);
-    return 0;
-  }
-  const accepted = await confirmRisks(io, findRisks(state, declareApplication(state, application)), options.yes);
-  if (accepted === undefined) return 1;
-  const outcome = await deployRelease(run, accepted, timeoutMs);
-  if (outcome && hasFailed(outcome)) {
-    io.error(await explainFailure(run, outcome));
-    return 1;
-  }
-  io.out(
-    outcome
-      ? await describeSuccess(run, outcome)
-      : `\nNext:\n  ${commandOf(run, `rollout status deploy/${application.name}`)}\n`,
-  );
-  return 0;
-}
-
-const hasFailed = ({ isDone, problems }: RolloutOutcome): boolean => !isDone || problems.length > 0;
-
-async function planRun({ io, session, application, settingsOf, options: { dryRun = "none", pull, wait } }: Run) {
-  const options = {
-    dryRun: dryRun !== "none",
-    pull,
-    waits: wait !== false,
-    source: await readReleaseSource(process.cwd()),
+  const declaration = await declareApplication(applicationOf(), state, { change });
+  const preview = async (): Promise<Report> => {
+    const plan = await planRelease(applicationOf(), state, declaration);
+    const objects = objectOutcomesOf(plan).map((words) => `${words.join(" ")}${dryRunNote(dryRun)}\n`);
+    return { text: `${objects.join("")}\n${formatReleaseChanges(plan.changes)}${formatRisks(plan.risks)}`, data: {} };
   };
-  return withProgress(io, `pulling ${application.image}`, ({ error }) =>
-    planDeploy(deployHandleOf({ ...io, error }, session, application.name), settingsOf, options),
-  );
-}
-
-function reportObjects({ io, options }: Run, { objects, changes }: Awaited<ReturnType<typeof planDeploy>>): void {
-  const outcomes = { create: "created", update: "configured", delete: "deleted", none: "unchanged" };
-  for (const object of objects) {
-    const change = changes.find(({ kind, name }) => kind === object.kind && name === object.metadata.name);
-    io.out(`${subjectOf(object)} ${outcomes[change?.action ?? "none"]}${dryRunNote(options.dryRun ?? "none")}\n`);
-  }
-}
-
-/** Holds the deployment lock until the rollout has an outcome. Returns undefined with `--no-wait`. */
-async function deployRelease(
-  unlocked: Run,
-  accepted: AcceptedRisks,
-  timeoutMs: number,
-): Promise<RolloutOutcome | undefined> {
-  const { io, application, options } = unlocked;
-  const context = deployApplicationOf(deployHandleOf(io, unlocked.session, application.name));
-  await using session = await lockSession(io, options, unlocked.session, context);
-  const run = { ...unlocked, session };
-  const plan = await planRun(run);
-  let outcome: RolloutOutcome | undefined;
-  const wait = async () => {
-    reportObjects(run, plan);
+  const waits = options.wait !== false;
+  const apply = async (withConsent: WithConsent): Promise<number> => {
+    const source = await withProgress(io, `pulling ${application.image}`, ({ error }) =>
+      withPinnedImage(applicationOf({ error }), application, { ...checkout, change }),
+    );
     await registerAcmeEmail(run);
-    if (options.wait === false) return;
-    outcome = await awaitRollout(run, timeoutMs);
-    if (outcome.isDone) outcome = { ...outcome, problems: await ingressProblems(run) };
-    if (hasFailed(outcome)) throw new UsageError(outcome.problems[0]?.code ?? "it did not become ready in time");
+    try {
+      const number = await withConsent((consent) =>
+        withProgress(io, `starting ${name}`, ({ out, error }) =>
+          submitRelease(applicationOf({ out, error }), { action: "Deploy", source }, { ...consent, waits, timeoutMs }),
+        ),
+      );
+      if (number) io.error(`${describeNewRelease(number, waits, `agent deploy ${name} --history`)}\n`);
+    } catch (error) {
+      if (!(error instanceof FailedReleaseError && error.status.phase === "Failed" && error.status.hasStarted))
+        throw error;
+      io.error(await explainFailure(run, error));
+      return 1;
+    }
+    io.out(waits ? await describeSuccess(run) : `\nNext:\n  ${commandOf(run, `rollout status deploy/${name}`)}\n`);
+    return 0;
   };
-  const release = await plan.apply(accepted, wait).catch((error: unknown) => {
-    if (!outcome || !hasFailed(outcome)) throw error;
-  });
-  if (release) io.error(`Release ${release.number} is ${outcome ? "deployed" : "applied"}.\n`);
-  return outcome;
+  const isDry = dryRun !== "none";
+  const command = { risks: findRisks(state, declaration), describe: isDry ? preview : undefined, apply };
+  return executePlan(io, { yes: options.yes, dryRun: isDry }, () => releasePlanOf(io, options, command));
 }
 
 async function registerAcmeEmail({ io, session, options: { acmeEmail } }: Run): Promise<void> {
@@ -257,16 +212,20 @@ async function ingressProblems({ io, catalog, session, name }: Run): Promise<rea
 const logLinesMax = 15;
 const explainedByLogs = ["PodCrashing", "PodExiting", "ContainerKilledByProbe"];
 
-async function explainFailure(run: Run, { isDone, readyPods, problems }: RolloutOutcome): Promise<string> {
+async function explainFailure(run: Run, error: Error): Promise<string> {
   const { name } = run.application;
+  const rollout = await readRollout(deployHandleOf(run.io, run.session, name), run.catalog);
+  const problems = rollout.problems.length > 0 ? rollout.problems : await ingressProblems(run);
+  const { replicas = 0, updatedReplicas = 0, readyReplicas = 0 } = rollout.deployment.status ?? {};
   const crashed = problems.find(({ code }) => explainedByLogs.includes(code))?.pods?.names[0];
   const lines = crashed === undefined ? [] : await lastLogLines(run, crashed);
-  const meanwhile = !isDone && readyPods > 0 ? " The previous version is still serving." : "";
+  const meanwhile =
+    Math.min(readyReplicas, replicas - updatedReplicas) > 0 ? " The previous version is still serving." : "";
   return [
     ...problems.map((problem) => formatProblem(run.catalog, problem, Date.now())),
     ...(lines.length > 0 ? [`Its last output:\n${lines.map((line) => `  ${oneLine(line)}\n`).join("")}`] : []),
     problems.length === 0
-      ? `error: ${name} did not become ready in time; "${commandOf(run, "status")}" shows why\n`
+      ? `error: ${oneLine(error.message)}\n`
       : `error: ${name} does not work yet.${meanwhile} Fix the cause, then run this command again.\n`,
   ]
     .map((part) => `\n${part}`)
@@ -282,7 +241,8 @@ async function lastLogLines({ session }: Run, pod: string): Promise<readonly str
   return text.split("\n").filter((line) => line !== "");
 }
 
-async function describeSuccess(run: Run, { readyPods }: RolloutOutcome): Promise<string> {
+async function describeSuccess(run: Run): Promise<string> {
+  const readyPods = (await run.session.client.get(resourceReferences.deployments, run.name)).status?.readyReplicas ?? 0;
   const { name, port, hosts } = run.application;
   const [host] = hosts;
   const inside = port === undefined ? "" : ` Other pods reach it at ${name}:${port}.`;

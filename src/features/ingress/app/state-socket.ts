@@ -6,6 +6,7 @@ import { existsSync, rmSync } from "node:fs";
 import * as v from "valibot";
 import { decodeJson, type Infer } from "#lib/base/schema/index.ts";
 import { type RouteTraffic, routeTrafficSchema } from "../api/route-traffic.ts";
+import type { IngressVersion } from "../proxy/index.ts";
 
 const ingressPortSchema = v.object({
   port: v.number(),
@@ -36,13 +37,16 @@ export function serveIngressSocket(
     readonly metrics: () => string;
     readonly state: () => IngressState;
     readonly traffic: () => readonly RouteTraffic[];
+    readonly checkRoutes: (ingress: IngressVersion) => Promise<string | undefined>;
   },
 ): void {
   rmSync(socket, { force: true });
   Bun.serve({
     unix: socket,
     development: false,
-    fetch({ url }) {
+    async fetch({ url }) {
+      const ingress = new URL(url).searchParams.get("check");
+      if (ingress) return new Response((await report.checkRoutes(JSON.parse(ingress) as IngressVersion)) ?? "ok");
       if (url.endsWith("/state")) return Response.json(report.state());
       return url.endsWith("/traffic") ? Response.json(report.traffic()) : new Response(report.metrics());
     },
@@ -64,9 +68,15 @@ export async function takeRouteTraffic(socket: string): Promise<readonly RouteTr
   return text === "" ? [] : decodeJson(v.array(routeTrafficSchema), text, "the traffic of the HTTP proxy");
 }
 
-async function read(socket: string, path: string): Promise<string> {
+/** Returns why a route of the Ingress does not answer. */
+export async function checkIngressRoutes(socket: string, ingress: IngressVersion): Promise<string | undefined> {
+  const text = await read(socket, `/?check=${encodeURIComponent(JSON.stringify(ingress))}`, 4 * answerMsMax);
+  return text === "ok" ? undefined : text || `the leader's HTTP proxy does not respond; "agent status" shows why`;
+}
+
+async function read(socket: string, path: string, timeoutMs = answerMsMax): Promise<string> {
   if (!existsSync(socket)) return "";
-  return fetch(`http://ingress${path}`, { unix: socket, keepalive: false, signal: AbortSignal.timeout(answerMsMax) })
+  return fetch(`http://ingress${path}`, { unix: socket, keepalive: false, signal: AbortSignal.timeout(timeoutMs) })
     .then((response) => response.text())
     .catch(() => "");
 }

@@ -34,6 +34,7 @@ import {
   AccessLog,
   watchTlsAlpnChallenge,
   IngressProxy,
+  type IngressVersion,
   ServiceTrafficMeter,
   createReferencedDataWatcher,
 } from "../proxy/index.ts";
@@ -102,10 +103,13 @@ async function startHttpProxy({
 }): Promise<StartedComponent<HttpProxy>> {
   const secret = world.random.uuid();
   const limits = createClientLimits();
+  let started: IngressProxy | undefined;
   const report = {
     metrics: () => "",
     state: (): IngressState => ({ ports: [], secret }),
     traffic: (): readonly RouteTraffic[] => [],
+    checkRoutes: async (version: IngressVersion) =>
+      started ? started.checkRoutes(version) : "the HTTP proxy is starting",
   };
   serveIngressSocket(paths.ingressSocket, report);
   confine();
@@ -189,6 +193,7 @@ async function startHttpProxy({
   await ports.settled;
   report.metrics = () => ingress.metrics.format(limits.usage);
   report.traffic = () => ingress.metrics.takeTraffic();
+  started = ingress;
   report.state = () => ({ ports: ports.list(), secret });
   await agent.call("completeHandover");
   return startedComponent({ ingress, ports }, async () => {

@@ -1,4 +1,4 @@
-export { type GatewayPort, IngressProxy, type IngressOptions } from "./ingress.ts";
+export { type GatewayPort, IngressProxy, type IngressOptions, type IngressVersion } from "./ingress.ts";
 export { AccessLog } from "./telemetry/access-log.ts";
 export { watchTlsAlpnChallenge } from "./listener/acme-answers.ts";
 export { ServiceTrafficMeter } from "./telemetry/service-traffic-meter.ts";

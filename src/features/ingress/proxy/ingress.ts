@@ -46,6 +46,7 @@ import { forwardedClientOf, forwardedHeaders, isInCidrs, nginxHeaders } from "./
 import { isLocalhostName, isLocalRequest, localhostOnlyMessage } from "./request/localhost.ts";
 import { encodePath, hostFromAuthority, parseRequestTarget } from "./request/request-target.ts";
 import type { DownstreamClient, ProxyRequest } from "./request/request.ts";
+import { findSilentRoute } from "./route-check.ts";
 import { IngressMetrics } from "./telemetry/metrics.ts";
 import { RecentFailures } from "./telemetry/recent-failures.ts";
 import { RecordedStream, type RecordedStreamOptions, type RequestRecord } from "./telemetry/recorded-stream.ts";
@@ -95,6 +96,12 @@ interface PortTables {
 const planShare = 0.25;
 /** How long the proxy waits at startup for the Secrets that its routes reference. */
 const dataMsMax = 10_000;
+
+export interface IngressVersion {
+  readonly namespace: string;
+  readonly name: string;
+  readonly generation: number;
+}
 
 export class IngressProxy {
   readonly metrics = new IngressMetrics();
@@ -227,6 +234,16 @@ export class IngressProxy {
       }
       return record;
     };
+  }
+
+  /** Returns why a route of this version of an Ingress does not answer. One of another controller is not checked. */
+  async checkRoutes({ namespace, name, generation }: IngressVersion): Promise<string | undefined> {
+    const { world, ingresses, ports } = this.#options;
+    const ingress = ingresses.get(`${namespace}/${name}`);
+    if (!ingress || (ingress.metadata.generation ?? 0) < generation) return `the proxy has not loaded ${name} yet`;
+    if (!this.#source.served.some(({ metadata }) => metadata.uid === ingress.metadata.uid)) return undefined;
+    const onRequest = this.onRequest({ address: "127.0.0.1", port: ports.at(-1)!, isSecure: true });
+    return findSilentRoute(world.clock, ingress, onRequest);
   }
 
   /** A catch-all route is exempt, because a remote client can reach it under any other name. */

@@ -57,7 +57,7 @@ async function prune(
   const removed: Manifest<ClusterImage>[] = [];
   const deployments = new Set<string>();
   await withProgress(io, "pruning images", async () => {
-    const usage = await readImageUsage(io, session.client, namespace);
+    const usage = await readImageUsage(session.client, namespace);
     const used = new Set(usage.users.keys());
     const remove = async (unused: readonly Manifest<ClusterImage>[]) => {
       for (const image of unused) {

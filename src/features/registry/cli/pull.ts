@@ -31,7 +31,7 @@ async function pullImage(io: Io, reference: string, options: Options): Promise<v
   try {
     const updated = await withProgress(io, "recording the digest", async () => {
       const { client } = await openLocalSession(io, options);
-      return updatePulledPins({ client, clock: io.clock, warn }, reference, image.repoDigests);
+      return updatePulledPins({ client, warn }, reference, image.repoDigests);
     });
     for (const application of updated) io.out(`the next deployment of ${application} will use it\n`);
   } catch (error) {

@@ -66,7 +66,7 @@ async function prepareLocalRemoval(io: Io, image: string, options: Options): Pro
     let user: string | undefined;
     try {
       const { client } = await openLocalSession(io, options);
-      user = await findUser(io, client, selectNames(await listLoadedImages(client), image));
+      user = await findUser(client, selectNames(await listLoadedImages(client), image));
     } catch (error) {
       io.signal.throwIfAborted();
       const failure = `cannot check whether a workload or a release needs ${image}: ${errorMessage(error)}`;
@@ -91,7 +91,7 @@ async function prepareRemoteRemoval(io: Io, image: string, options: Options): Pr
     throw new UsageError(
       `no loaded image "${image}"; "agent image list" shows the names. Remove a pulled image on its node`,
     );
-  const user = options.force ? undefined : await findUser(io, session.client, selected);
+  const user = options.force ? undefined : await findUser(session.client, selected);
   if (user) throw inUseError(image, user);
   return {
     references: selected.map(({ spec }) => spec.reference),
@@ -116,13 +116,9 @@ function selectNames<T extends { readonly spec: Pick<Manifest<ClusterImage>["spe
   return tags.length > 0 ? tags : names;
 }
 
-async function findUser(
-  io: Io,
-  client: Client,
-  images: readonly Manifest<ClusterImage>[],
-): Promise<string | undefined> {
+async function findUser(client: Client, images: readonly Manifest<ClusterImage>[]): Promise<string | undefined> {
   for (const [namespace, owned] of Map.groupBy(images, ({ spec }) => imageNamespaceOf(spec.reference))) {
-    const usage = await readImageUsage(io, client, namespace);
+    const usage = await readImageUsage(client, namespace);
     for (const [reference, user] of usage.users) if (owned.some((each) => refersTo(reference, each))) return user;
     const digest = owned.find(({ spec }) => isDigestReference(spec.reference));
     const deployment = digest && usage.deploymentOf(digest);

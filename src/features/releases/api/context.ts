@@ -7,6 +7,8 @@ export interface ReleaseContext {
   readonly clock: Pick<Clock, "after" | "now">;
   readonly signal: AbortSignal;
   readonly warn: (text: string) => void;
+  /** Only on the leader. Waits a moment, unless a pod of the namespace has changed since the last call, or `isDue`. */
+  readonly awaitChange?: (isDue?: () => boolean) => Promise<void>;
   readonly namespace: string;
   /** Identifies the application in its namespace, as in `compose-shop`. It must be a DNS label. */
   readonly application: string;

@@ -1,11 +1,7 @@
-/**
- * The engine behind every deployment, whether its objects come from Compose files, from flags or from a release.
- *
- *     check risks ─► dry run ─► record ─► remove and apply ─► roll out and wait ─► verify ─► record the outcome
- */
-import { changeCauseAnnotation, mixedReleaseAnnotation, restartedAtAnnotation } from "#api/application/index.ts";
+/** Plans a deployment, whether its objects come from Compose files, from flags or from a release. It changes nothing. */
+import { changeCauseAnnotation } from "#api/application/index.ts";
 import { undefinedIfNotFound } from "#api/client/index.ts";
-import { compareByCreationTime, type Draft, isReason, type KubeObject, podTemplateOf } from "#api/index.ts";
+import { compareByCreationTime, type Draft, isReason, type KubeObject } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import { cloneJson, equalJson } from "#lib/base/index.ts";
 import {
@@ -14,22 +10,19 @@ import {
   applyObject,
   type DeclaredObject,
   declaredObjectsOf,
-  deleteObject,
   isRejectedWorkload,
-  listApplicationObjects,
   mergePatch,
   removedManifestsOf,
   resourceOf,
 } from "./application.ts";
 import { ReleaseError } from "./context.ts";
-import { diffManifests, summarizeChanges } from "./diff.ts";
-import { declaredPartOf, fieldManager, findEdits, isMoved, threeWayPatchOf, withControlledFields } from "./drift.ts";
-import { recordRelease, type ReleaseDraft } from "./history.ts";
+import { diffManifests } from "./diff.ts";
+import { declaredPartOf, fieldManager, isMoved, threeWayPatchOf, withControlledFields } from "./drift.ts";
 import { adoptImportedClaims } from "./imported-claims.ts";
 import {
+  configContentOf,
   findObject,
   isClaim,
-  isConfig,
   isImmutableConfig,
   isWorkload,
   kindNameKey,
@@ -37,33 +30,48 @@ import {
   releaseManifestsOf,
 } from "./manifests.ts";
 import { assignedNodeOf, persistentMountsOf } from "./persistent-mounts.ts";
-import { findUnusedConfigs, findUnusedPolicies } from "./references.ts";
-import { isCompletedRelease, type Release, type ReleaseChange } from "./release.ts";
-import { type AcceptedRisks, describeRisk, type Risk, unacceptedRisksOf } from "./risks.ts";
+import {
+  defaultHistoryLimit,
+  isCompletedRelease,
+  type Release,
+  type ReleaseChange,
+  type ReleaseSource,
+} from "./release.ts";
+import type { Risk } from "./risks.ts";
 import { isProtectedRoute, routeRisksOf } from "./route-risks.ts";
 import { type ApplicationSettings, writeSettings } from "./settings.ts";
+import { authorsOf } from "./tenant-risks.ts";
 import { type Blanks, variableRisksOf } from "./variable-risks.ts";
 import { type VolumeComparison, volumeRisksOf } from "./volume-risks.ts";
 
 /** What differs between `agent compose` and `agent deploy`. */
 export interface ManagedApplication extends ApplicationRef {
+  /** Selects the controller's `ReleaseTool`, which gets `name`. */
+  readonly tool: string;
+  readonly name: string;
+  /** Reports a step, such as `web` and `Started`. */
+  readonly report: (subject: string, text: string) => void;
   /** For messages, as in `the project shop`. */
   readonly title: string;
-  /** The command lines that list the releases, and that roll back. */
-  readonly commands: { readonly history: string; readonly rollback: string };
+  /** The command line that lists the releases. */
+  readonly historyCommand: string;
   /** Explains that an object which is not the application's has one of its names. */
   describeConflict(foreign: KubeObject): string;
-  /** Deletes a workload, and waits until its pods are gone. */
-  removeWorkload(workload: KubeObject): Promise<void>;
   /** Reports whether a workload of a release runs to completion, like a migration, so that a rollback must not run it. */
   isTask(workload: KubeObject, release: readonly KubeObject[], present: readonly KubeObject[]): boolean;
-  /** Writes the workloads of a recorded release, and waits until they are healthy. */
-  restore(rollout: Rollout, tasks: readonly KubeObject[]): Promise<void>;
 }
 
 /** The objects that stay out of both lists remain as their last release declared them. */
 export interface Declaration
-  extends Omit<ReleaseDraft, "manifests" | "changes">, Pick<VolumeComparison, "sourcePaths"> {
+  extends
+    ReleaseSource,
+    Pick<Release, "rollbackTo" | "keptVariables" | "mixed" | "orphans" | "variables">,
+    Pick<VolumeComparison, "sourcePaths"> {
+  /** Whether the deployment leaves some of the application's workloads alone, and so proves nothing about them. */
+  readonly isPartial?: boolean | undefined;
+  readonly historyLimit?: number | undefined;
+  /** Whose declarations `applied` repeats, unless the user confirms them. */
+  readonly authors?: readonly string[];
   readonly applied: readonly KubeObject[];
   /** The objects to delete. Never claims. */
   readonly stale: readonly KubeObject[];
@@ -77,15 +85,6 @@ export interface Declaration
   readonly settings?: Partial<ApplicationSettings>;
 }
 
-export interface Rollout {
-  /** With the replicas and nodes that controllers own. */
-  readonly workloads: readonly KubeObject[];
-  /** Reports whether a workload's pods differ from the live ones, also if that is due to a manual edit. */
-  isChanged(workload: KubeObject): boolean;
-  /** Does not wait for the pods. */
-  write(workload: KubeObject, options?: { readonly restarts?: boolean }): Promise<void>;
-}
-
 export interface DeploymentPlan {
   /** The whole application afterwards. */
   readonly manifests: readonly KubeObject[];
@@ -94,16 +93,19 @@ export interface DeploymentPlan {
   readonly risks: readonly Risk[];
   /** The manual edits that the deployment reverts. */
   readonly edits: readonly ReleaseChange[];
-  /**
-   * The caller holds the deployment lock, and held it while planning.
-   *
-   * @param rollOut writes the workloads, and waits for their pods
-   * @returns the new release, or undefined if nothing changed
-   */
-  apply(accepted: AcceptedRisks, rollOut: (rollout: Rollout) => Promise<void>): Promise<Release | undefined>;
+  readonly state: ApplicationState;
+  readonly declaration: Declaration;
+  /** What the history records. */
+  readonly draft: Omit<Declaration, "applied" | "stale"> &
+    Pick<Release, "changes" | "revertedEdits"> & { readonly authors: readonly string[]; readonly historyLimit: number };
+  /** `declaration.applied`: as it is sent, as the server would return it, and as the release records it. */
+  readonly written: readonly KubeObject[];
+  readonly previews: readonly KubeObject[];
+  readonly declared: readonly KubeObject[];
+  readonly writeObject: ObjectWriter;
 }
 
-/** Sends no request, so the user can be asked before the deployment takes the lock. */
+/** Pure. */
 export function findRisks(state: ApplicationState, declaration: Declaration): readonly Risk[] {
   const { present, neighbors, settings } = state;
   const current = declaredObjectsOf(state);
@@ -172,6 +174,8 @@ function objectsToWrite(state: ApplicationState, { applied, rollbackTo }: Declar
   });
 }
 
+const objectsMax = 2000;
+
 /** Writes everything except an existing workload's spec. */
 type ObjectWriter = (object: KubeObject, dryRun?: boolean) => Promise<KubeObject>;
 
@@ -195,6 +199,8 @@ export async function planRelease(
   found: ApplicationState,
   given: Declaration,
 ): Promise<DeploymentPlan> {
+  if (given.applied.length > objectsMax)
+    throw new ReleaseError(`an application may have at most ${objectsMax} objects`);
   const { state, applied } = adoptImportedClaims(found, given.applied, application.warn);
   const declaration = { ...given, applied };
   const { stale } = declaration;
@@ -225,60 +231,24 @@ export async function planRelease(
     changes: [...changes, ...diffManifests([], newClaims)],
     risks,
     edits,
-    async apply(accepted, rollOut) {
-      requireAccepted(risks, accepted);
-      if (edits.length > 0) application.warn(`reverting manual edits to ${summarizeChanges(edits)}`);
-      for (const [index, object] of written.entries()) {
-        const node = assignedNodeOf(object);
-        if (node !== assignedNodeOf(applied[index]!))
-          application.warn(
-            `${object.metadata.name} stays on ${node}, to which its data was moved; update its node in your files`,
-          );
-      }
-      if (mixed.length > 0) application.warn(`${mixed.join(", ")} keeps the version of a release that did not succeed`);
-      const isPartial = declaration.isPartial && edits.length === 0;
-      const draft = { ...declaration, isPartial, manifests, changes, mixed: mixed.length > 0 ? mixed : undefined };
-      const release = await recordRelease(application, draft, async (changeCause) => {
-        await rememberRemovedRoutes(application, state, declaration);
-        await applyResources(application, declaration, writeObject);
-        await rollOut(rolloutOf(application, state, { written, previews, changeCause, writeObject }));
-        const present = await listApplicationObjects(application);
-        const differences = findEdits(
-          declared.filter((each) => !isClaim(each)),
-          { ...state, present },
-        );
-        if (differences.length > 0)
-          throw new ReleaseError(`${summarizeChanges(differences)} changed during the deployment; deploy again`);
-        if (mixed.length === 0) await markMixedRelease(application, present, null);
-      });
-      const unused = await Promise.all([
-        findUnusedConfigs(application, stale.filter(isConfig)),
-        findUnusedPolicies(application, stale),
-      ]);
-      await Promise.all(unused.flat().map((each) => deleteObject(application, each)));
-      return release;
+    state,
+    declaration,
+    draft: {
+      ...declaration,
+      changes,
+      revertedEdits: edits.length > 0 || undefined,
+      isPartial: declaration.isPartial && edits.length === 0,
+      mixed: mixed.length > 0 ? mixed : undefined,
+      authors: [
+        ...new Set([...(declaration.authors ?? []), ...kept.flatMap(({ release }) => authorsOf(state, release))]),
+      ],
+      historyLimit: Math.max(2, declaration.historyLimit ?? defaultHistoryLimit),
     },
+    written,
+    previews,
+    declared,
+    writeObject,
   };
-}
-
-/** @throws ReleaseError */
-export function requireAccepted(risks: readonly Risk[], accepted: AcceptedRisks): void {
-  const others = unacceptedRisksOf(risks, accepted).map(describeRisk);
-  if (others.length > 0)
-    throw new ReleaseError([...others, "No service was changed. To continue anyway, add --yes."].join("\n"));
-}
-
-/** Raises the problem `RollbackStopped` for these workloads, or clears it if `target` is null. */
-export async function markMixedRelease(
-  application: ApplicationRef,
-  workloads: readonly KubeObject[],
-  target: string | null,
-): Promise<void> {
-  const others = workloads.filter(
-    ({ metadata }) => (metadata.annotations?.[mixedReleaseAnnotation] ?? null) !== target,
-  );
-  const patch = { metadata: { annotations: { [mixedReleaseAnnotation]: target } } };
-  await Promise.all(others.filter(isWorkload).map((each) => mergePatch(application, each, patch)));
 }
 
 /** Stores the settings, with the protected routes that are about to be deleted. */
@@ -320,6 +290,9 @@ async function preview(
           : objectWriterOf(application, current)({ ...object, metadata: { ...metadata, name } }, true);
       // In a dry run, the namespace may not exist yet.
       const result = (await undefinedIfNotFound(request)) ?? object;
+      // Server-side apply would keep the variables that someone has put under the name beforehand.
+      if (isImmutableConfig(object) && !equalJson(configContentOf(result), configContentOf(object)))
+        return `the ${kindNameKey(object)} has other contents than its name implies; delete it, and deploy again`;
       return isWorkload(result)
         ? { ...result, metadata: withForeignAnnotations(object, present, current).metadata }
         : result;
@@ -335,7 +308,7 @@ async function preview(
 }
 
 /** Server-side apply would keep the fields that another manager has set, such as those from `kubectl set env`. */
-function replaceSpec(
+export function replaceSpec(
   { client, namespace }: ApplicationRef,
   workload: Draft<Deployment>,
   { dryRun = false, changeCause }: { readonly dryRun?: boolean; readonly changeCause?: string | undefined },
@@ -348,65 +321,4 @@ function replaceSpec(
   const patch = [{ op: "replace", path: "/spec", value: workload.spec }, ...(changeCause ? [cause] : [])];
   const options = { type: "json", fieldManager, fieldValidation: "Strict", dryRun } as const;
   return client.patch(resourceOf(workload), { namespace, name: workload.metadata.name! }, patch, options);
-}
-
-/** Applies everything except workloads. Removes first, because other services may take over ports, hosts and volumes. */
-async function applyResources(
-  application: ManagedApplication,
-  { applied, stale }: Declaration,
-  writeObject: ObjectWriter,
-): Promise<void> {
-  const remove = (object: KubeObject) =>
-    isWorkload(object) ? application.removeWorkload(object) : deleteObject(application, object);
-  // Old pods need their configuration and NetworkPolicies.
-  const early = stale.filter((each) => !isConfig(each) && each.kind !== "NetworkPolicy" && !isProtectedRoute(each));
-  await Promise.all(early.map(remove));
-  // An Ingress that is applied before its Service would be reported as broken. A protected route is applied first and
-  // deleted last, so that its requests never fall through to an open route.
-  const {
-    guards = [],
-    routes = [],
-    others = [],
-  } = Object.groupBy(
-    applied.filter((object) => !isWorkload(object)),
-    (object) => (isProtectedRoute(object) ? "guards" : object.kind === "Ingress" ? "routes" : "others"),
-  );
-  for (const objects of [others, guards, routes]) await Promise.all(objects.map((object) => writeObject(object)));
-  await Promise.all(stale.filter(isProtectedRoute).map(remove));
-}
-
-function rolloutOf(
-  application: ApplicationRef,
-  { present }: ApplicationState,
-  plan: {
-    written: readonly KubeObject[];
-    previews: readonly KubeObject[];
-    changeCause: string | undefined;
-    writeObject: ObjectWriter;
-  },
-): Rollout {
-  const differs = (workload: KubeObject, partOf: (object: Draft<Deployment>) => unknown) => {
-    const live = findObject(present, workload);
-    return live !== undefined && !equalJson(partOf(live), partOf(findObject(plan.previews, workload)!));
-  };
-  const isChanged = (workload: KubeObject) =>
-    differs(workload, (each) => cloneJson(podTemplateOf(releaseManifestOf(each))));
-  return {
-    workloads: plan.written.filter(isWorkload),
-    isChanged,
-    async write(workload, { restarts = false } = {}) {
-      const object = cloneJson(findObject(plan.written, workload)!);
-      const { metadata } = podTemplateOf(object)!;
-      // Two restarts may happen in the same second.
-      const time = new Date(application.clock.now()).toISOString();
-      if (restarts) metadata!.annotations = { ...metadata!.annotations, [restartedAtAnnotation]: time };
-      const isNew = !findObject(present, object);
-      const cause = plan.changeCause && { [changeCauseAnnotation]: plan.changeCause };
-      if (!isNew && object.kind !== "Job" && (restarts || differs(object, ({ spec }) => spec)))
-        await replaceSpec(application, object, { changeCause: isChanged(object) ? plan.changeCause : undefined });
-      await plan.writeObject(object);
-      if (isNew && cause && object.kind !== "Job")
-        await mergePatch(application, object, { metadata: { annotations: cause } });
-    },
-  };
 }

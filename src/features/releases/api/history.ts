@@ -1,169 +1,44 @@
 /**
- * Stores an application's releases. The record is a ConfigMap, which viewers may read. The manifests are in a Secret
- * of the same name, because commands and annotations can contain secret values. Writers hold the deployment lock.
+ * Reads an application's releases. The record is a ConfigMap, which viewers may read. The manifests are in a Secret
+ * of the same name, because commands and annotations can contain secret values.
  */
-import { releaseOfLabel, retainedImagesAnnotation } from "#api/application/index.ts";
+import * as v from "valibot";
+import { decodeSecretText, releaseOfLabel } from "#api/application/index.ts";
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
-import { formatTime, type KubeObject } from "#api/index.ts";
+import type { KubeObject } from "#api/index.ts";
 import type { ConfigMap, Secret } from "#api/types/core.v1.ts";
-import { errorMessage } from "#lib/base/index.ts";
-import { tryDecodeJson } from "#lib/base/schema/index.ts";
-import { readUserName, type ReleaseContext, ReleaseError } from "./context.ts";
+import { getKey } from "#lib/base/index.ts";
+import { dictionary, tryDecodeJson } from "#lib/base/schema/index.ts";
+import { type ReleaseContext, ReleaseError } from "./context.ts";
 import { diffManifests } from "./diff.ts";
 import { pinsNameOf } from "./image-pins.ts";
-import { isLockAbandoned } from "./lock.ts";
 import {
+  configContentOf,
   decodeManifests,
   isClaim,
   isImmutableConfig,
   isWorkload,
+  kindNameKey,
   releaseManifestOf,
   workloadImagesOf,
 } from "./manifests.ts";
-import {
-  changeCauseOf,
-  contentIdOf,
-  defaultHistoryLimit,
-  expiredReleases,
-  isCompletedRelease,
-  type Release,
-  releaseSchema,
-  type ReleaseSource,
-} from "./release.ts";
+import { type Release, releaseSchema } from "./release.ts";
+import { digestOf } from "./request.ts";
 import { settingsNameOf } from "./settings.ts";
 
 const { configMaps, secrets } = resourceReferences;
 
-export interface ReleaseDraft
-  extends ReleaseSource, Pick<Release, "changes" | "rollbackTo" | "keptVariables" | "mixed" | "orphans"> {
-  /** The whole application after the deployment, from `releaseManifestsOf`. */
-  readonly manifests: readonly KubeObject[];
-  /** Whether the deployment leaves some of the application's workloads alone, and so proves nothing about them. */
-  readonly isPartial?: boolean | undefined;
-  /** False if the deployment does not observe its pods. */
-  readonly waits?: boolean | undefined;
-  /** Defaults to 10. */
-  readonly historyLimit?: number | undefined;
-}
+export type History = Pick<ReleaseContext, "client" | "namespace" | "application">;
 
-/**
- * Runs `deploy`, and records it with its outcome. A deployment without changes is recorded only if it completes a
- * failed one, or if the history does not describe what runs.
- *
- * @param deploy receives the `changeCauseAnnotation` for the workloads whose pods it changes
- * @returns the release, or undefined if none was recorded
- */
-export async function recordRelease(
-  context: ReleaseContext,
-  draft: ReleaseDraft,
-  deploy: (changeCause?: string) => Promise<void>,
-): Promise<Release | undefined> {
-  const stored = await listReleases(context);
-  const history = await Promise.all(
-    stored.map(async (each) =>
-      each.status === "Deploying" ? updateRelease(context, { ...each, status: "Interrupted" }) : each,
-    ),
-  );
-  const twin = await findTwin(context, history, draft);
-  const isRecorded = twin !== undefined && twin === history.at(-1);
-  const status = draft.waits === false ? "Applied" : "Succeeded";
-  if (draft.changes.length === 0 && (isRecorded || draft.isPartial)) {
-    await deploy();
-    if (isRecorded && twin.status === "Applied" && status === "Succeeded")
-      await updateRelease(context, { ...twin, status });
-    return undefined;
-  }
-  const {
-    commit,
-    subject,
-    source,
-    changes,
-    rollbackTo,
-    keptVariables,
-    mixed,
-    manifests,
-    historyLimit = defaultHistoryLimit,
-  } = draft;
-  const release: Release = {
-    number: (history.at(-1)?.number ?? 0) + 1,
-    time: formatTime(context.clock.now()),
-    user: await readUserName(context.client),
-    commit,
-    subject,
-    source,
-    status: "Deploying",
-    rollbackTo,
-    keptVariables,
-    mixed,
-    orphans: draft.orphans?.length ? draft.orphans : undefined,
-    sameAs: twin && contentIdOf(twin),
-    changes,
-    configNames: manifests.filter(isImmutableConfig).map(({ metadata }) => metadata.name!),
-  };
-  const finish = async (outcome: Pick<Release, "status" | "message">) => {
-    const finished = await updateRelease(context, { ...release, ...outcome });
-    await deleteReleases(context, expiredReleases([...history, finished], historyLimit));
-    return finished;
-  };
-  await create(context, release, manifests);
-  try {
-    await deploy(changeCauseOf(release));
-  } catch (error) {
-    const message = errorMessage(error).split("\n")[0].slice(0, 500);
-    // Without the lock or the API server, the release is left to the next deployment, which marks it as interrupted.
-    await finish({ status: "Failed", message }).catch(() => undefined);
-    throw error;
-  }
-  return finish({ status });
-}
-
-/** Returns the last successful release, or else the one that is being restored, if it has the draft's manifests. */
-async function findTwin(context: ReleaseContext, history: readonly Release[], { manifests, rollbackTo }: ReleaseDraft) {
-  const configs = manifests.filter(isImmutableConfig);
-  for (const release of [history.findLast(isCompletedRelease), history.find(({ number }) => number === rollbackTo)]) {
-    const stored = release && (await readManifests(context, release));
-    if (stored && diffManifests([...stored, ...configs], manifests).length === 0) return release;
-  }
-  return undefined;
-}
-
-const objectNameOf = ({ application, namespace }: ReleaseContext, { number }: Release) => ({
+export const recordNameOf = ({ application, namespace }: History, { number }: Release) => ({
   namespace,
   name: `${application}.release-${number}`,
 });
 
-async function create(context: ReleaseContext, release: Release, manifests: readonly KubeObject[]): Promise<void> {
-  const { client, application } = context;
-  const metadata = { ...objectNameOf(context, release), labels: { [releaseOfLabel]: application } };
-  const annotations = { [retainedImagesAnnotation]: [...new Set(manifests.flatMap(workloadImagesOf))].join() };
-  const record = await client.create(configMaps, {
-    metadata: { ...metadata, annotations },
-    data: { release: JSON.stringify(release) },
-  });
-  const ownerReferences = [{ apiVersion: "v1", kind: "ConfigMap", name: metadata.name, uid: record.metadata.uid }];
-  await client
-    .create(secrets, {
-      metadata: { ...metadata, ownerReferences },
-      immutable: true,
-      stringData: { manifests: JSON.stringify(manifests.filter((each) => !isImmutableConfig(each))) },
-    })
-    .catch(async (error: unknown) => {
-      // Nothing was deployed. With a full quota, each attempt would otherwise displace a release that can be restored.
-      await deleteReleases(context, [release]).catch(() => undefined);
-      throw error;
-    });
-}
-
-export async function updateRelease(context: ReleaseContext, release: Release): Promise<Release> {
-  const patch = { data: { release: JSON.stringify(release) } };
-  await context.client.patch(configMaps, objectNameOf(context, release), patch, { type: "merge" });
-  return release;
-}
-
-async function deleteReleases(context: ReleaseContext, releases: readonly Release[]): Promise<void> {
+export async function deleteReleases(context: History, releases: readonly Release[]): Promise<void> {
   const remove = async (release: Release) => {
-    await undefinedIfNotFound(context.client.delete(secrets, objectNameOf(context, release)));
-    await undefinedIfNotFound(context.client.delete(configMaps, objectNameOf(context, release)));
+    await undefinedIfNotFound(context.client.delete(secrets, recordNameOf(context, release)));
+    await undefinedIfNotFound(context.client.delete(configMaps, recordNameOf(context, release)));
   };
   await Promise.all(releases.map(remove));
 }
@@ -180,12 +55,15 @@ export async function deleteHistory(context: ReleaseContext): Promise<void> {
  *
  * @throws ReleaseError if a record is damaged, because it is then unknown what the release needs
  */
-export async function listReleases(context: ReleaseContext): Promise<readonly Release[]> {
+export async function listReleases(context: History): Promise<readonly Release[]> {
   const { client, namespace, application } = context;
   const { items } = await client.list(configMaps, { namespace, labelSelector: `${releaseOfLabel}=${application}` });
   const decode = ({ metadata: { name }, data }: ConfigMap) => {
     const release = tryDecodeJson(releaseSchema, data?.["release"]);
-    if (release && objectNameOf(context, release).name === name) return release;
+    if (release && recordNameOf(context, release).name === name)
+      return release.request && release.status === "Interrupted"
+        ? { ...release, status: "Canceled" as const }
+        : release;
     throw new ReleaseError(
       `a release record is damaged; to discard it, run "agent delete configmap -n ${namespace} ${name}"`,
     );
@@ -193,18 +71,7 @@ export async function listReleases(context: ReleaseContext): Promise<readonly Re
   return items.map(decode).sort((a, b) => a.number - b.number);
 }
 
-/** Like `listReleases`, but shows a release as interrupted as soon as its client is gone. */
-export async function readReleaseHistory(context: ReleaseContext): Promise<readonly Release[]> {
-  const history = await listReleases(context);
-  const latest = history.at(-1);
-  if (latest?.status !== "Deploying" || !(await isLockAbandoned(context))) return history;
-  // The deployment may have finished between the two requests.
-  return (await listReleases(context)).map((each) =>
-    each.number === latest.number && each.status === "Deploying" ? { ...each, status: "Interrupted" } : each,
-  );
-}
-
-/** Anyone who may edit the namespace can write a release. One that cannot be compared is damaged. */
+/** Until 6773f193d, any editor could write a release. One that cannot be compared is damaged. */
 function manifestsIn(secret: Secret | undefined): readonly KubeObject[] | undefined {
   try {
     const manifests = decodeManifests(secret?.data?.["manifests"]);
@@ -216,29 +83,46 @@ function manifestsIn(secret: Secret | undefined): readonly KubeObject[] | undefi
   }
 }
 
-async function readManifests(context: ReleaseContext, release: Release): Promise<readonly KubeObject[] | undefined> {
-  const secret = await undefinedIfNotFound(context.client.get(secrets, objectNameOf(context, release)));
-  return manifestsIn(secret);
-}
-
 export interface RecordedRelease {
   readonly release: Release;
   /** Without the immutable configuration. Undefined if the release's Secret is missing or damaged. */
   readonly manifests: readonly KubeObject[] | undefined;
+  /** Of the immutable configuration, which an editor can delete and create again. By `kindNameKey`. */
+  readonly digests: Readonly<Record<string, string>>;
 }
 
 /** Like `listReleases`, but needs permission to read Secrets. */
-export async function readRecordedReleases(context: ReleaseContext): Promise<readonly RecordedRelease[]> {
+export async function readRecordedReleases(context: History): Promise<readonly RecordedRelease[]> {
   const { client, namespace, application } = context;
   const [releases, { items }] = await Promise.all([
     listReleases(context),
     client.list(secrets, { namespace, labelSelector: `${releaseOfLabel}=${application}` }),
   ]);
   return releases.map((release) => {
-    const secret = items.find(({ metadata }) => metadata.name === objectNameOf(context, release).name);
-    return { release, manifests: manifestsIn(secret) };
+    const secret = items.find(({ metadata }) => metadata.name === recordNameOf(context, release).name);
+    const digests = tryDecodeJson(dictionary(v.string()), decodeSecretText(secret?.data?.["digests"])) ?? {};
+    return { release, manifests: manifestsIn(secret), digests };
   });
 }
+
+/** A name stands for one content, so the digest in an earlier release remains valid. */
+export const configDigestsOf = (
+  configs: readonly KubeObject[],
+  history: readonly RecordedRelease[],
+): RecordedRelease["digests"] =>
+  Object.fromEntries(
+    configs.map((each) => {
+      const earlier = history.map(({ digests }) => getKey(digests, kindNameKey(each))).find(Boolean);
+      return [kindNameKey(each), earlier ?? digestOf(configContentOf(each))];
+    }),
+  );
+
+/** Returns the names of the release's Secrets and ConfigMaps that now have other contents. */
+export const replacedConfigsOf = ({ digests }: RecordedRelease, present: readonly KubeObject[]): readonly string[] =>
+  present.flatMap((each) => {
+    const digest = getKey(digests, kindNameKey(each));
+    return digest === undefined || digest === digestOf(configContentOf(each)) ? [] : each.metadata.name!;
+  });
 
 /**
  * Returns the manifests that restore a release, including its immutable configuration. Pure.
@@ -249,20 +133,23 @@ export async function readRecordedReleases(context: ReleaseContext): Promise<rea
  */
 export function restorableManifestsOf(
   context: ReleaseContext,
-  { release, manifests }: RecordedRelease,
+  recorded: RecordedRelease,
   present: readonly KubeObject[],
   isAllowed: (manifest: KubeObject) => boolean,
 ): readonly KubeObject[] {
+  const { release, manifests } = recorded;
   const failure = (cause: string) =>
     new ReleaseError(
       `cannot roll back to release ${release.number}: ${cause}; choose another release, or deploy its source again`,
     );
   if (!manifests?.every((each) => !isClaim(each) && isAllowed(each)))
-    throw failure(`its Secret ${objectNameOf(context, release).name} is missing or damaged`);
+    throw failure(`its Secret ${recordNameOf(context, release).name} is missing or damaged`);
   const configs = present.filter(
     (each) => isImmutableConfig(each) && release.configNames.includes(each.metadata.name!),
   );
   const missing = release.configNames.filter((name) => !configs.some(({ metadata }) => metadata.name === name));
   if (missing.length > 0) throw failure(`its configuration ${missing.join(", ")} was deleted`);
+  const replaced = replacedConfigsOf(recorded, present);
+  if (replaced.length > 0) throw failure(`its configuration ${replaced.join(", ")} was replaced`);
   return [...manifests, ...configs];
 }

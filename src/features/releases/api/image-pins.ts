@@ -9,6 +9,7 @@ import {
   imagePathOf,
   imageRepositoryOf,
   isDigestReference,
+  isReason,
   loadedAtAnnotation,
   type LoadedImage,
   namespaceImagePrefix,
@@ -16,11 +17,12 @@ import {
   pinnedDigestOf,
   qualifyImageName,
 } from "#api/index.ts";
+import type { ConfigMap } from "#api/types/core.v1.ts";
 import { dictionary, type Infer, tryDecodeJson } from "#lib/base/schema/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { type ReleaseContext, ReleaseError } from "./context.ts";
 import { deletePullPods, pullOnNode, type PullOptions, type PullOutcome } from "./pull-pod.ts";
-import { listLockedApplications } from "./lock.ts";
+import type { ReleaseSource } from "./release.ts";
 
 const { configMaps } = resourceReferences;
 
@@ -58,6 +60,21 @@ const digestIn = (reference: string | undefined): string | undefined => referenc
 const idsOf = (entries: readonly LoadedImage[]): string =>
   [...new Set(entries.map(({ spec }) => spec.id))].sort().join();
 
+type BuildSource = Pick<ReleaseSource, "commit" | "subject">;
+
+const sourcesSchema = dictionary(v.object({ commit: v.optional(v.string()), subject: v.optional(v.string()) }));
+const sourcesIn = (stored: ConfigMap | undefined) =>
+  Object.entries(tryDecodeJson(sourcesSchema, stored?.data?.["sources"]) ?? {});
+
+function pinsIn(stored: ConfigMap | undefined): readonly (readonly [string, Pin])[] {
+  const pins = stored ? tryDecodeJson(dictionary(pinSchema), stored.data?.["pins"]) : {};
+  if (pins) return Object.entries(pins);
+  const { namespace, name } = stored!.metadata;
+  throw new ReleaseError(
+    `the recorded image digests are damaged; to discard them, run "agent delete configmap -n ${namespace} ${name}"`,
+  );
+}
+
 export class ImagePins {
   readonly #application: Application;
   readonly #images: readonly LoadedImage[];
@@ -66,38 +83,48 @@ export class ImagePins {
   /** The fully qualified names that the application builds. No other name is looked up among its builds. */
   readonly #builtNames: readonly string[];
   readonly #builds = new Map<string, string>();
-  #isChanged = false;
+  /** By digest. */
+  readonly #sources: Map<string, BuildSource>;
+  /** The names and digests that are still to be saved. */
+  readonly #changed = new Set<string>();
+  #stored: ConfigMap | undefined;
 
   constructor(
     application: Application,
     images: readonly LoadedImage[],
-    pins: Readonly<Record<string, Pin>>,
+    stored: ConfigMap | undefined,
     builtNames: readonly string[] = [],
   ) {
     this.#builtNames = builtNames.map(qualifyImageName);
     this.#application = application;
     this.#images = images;
-    this.#pins = new Map(Object.entries(pins));
+    this.#stored = stored;
+    this.#pins = new Map(pinsIn(stored));
+    this.#sources = new Map(sourcesIn(stored));
   }
 
   /** Needs only permissions in the namespace, and gives every user the same result. */
   static async read(context: ReleaseContext, builtNames?: readonly string[]): Promise<ImagePins> {
     const { client, namespace } = context;
-    const target = pinsNameOf(context);
     const [images, stored] = await Promise.all([
       listLoadedImages(client, namespace),
-      undefinedIfNotFound(client.get(configMaps, target)),
+      undefinedIfNotFound(client.get(configMaps, pinsNameOf(context))),
     ]);
-    const pins = stored ? tryDecodeJson(dictionary(pinSchema), stored.data?.["pins"]) : {};
-    if (pins) return new ImagePins(context, images, pins, builtNames);
-    throw new ReleaseError(
-      `the recorded image digests are damaged; to discard them, run "agent delete configmap -n ${namespace} ${target.name}"`,
-    );
+    return new ImagePins(context, images, stored, builtNames);
   }
 
   /** Resolves `name` to the caller's own build, even if a concurrent build or load has moved the tag since. */
-  useBuild(name: string, digest: string): void {
+  useBuild(name: string, digest: string, { commit, subject }: BuildSource = {}): void {
     this.#builds.set(qualifyImageName(name), `${builtImageNameOf(this.#application, name)}@${digest}`);
+    const resolved = digestIn(this.resolve(name))!;
+    this.#sources.set(resolved, { commit, subject });
+    this.#changed.add(resolved);
+  }
+
+  /** Returns the commit from which the image was built. It is empty if unknown, and undefined if the image is no build. */
+  sourceOf(name: string): BuildSource | undefined {
+    const [tag, digest = ""] = this.resolve(name).split("@");
+    return tag === builtImageNameOf(this.#application, name) ? (this.#sources.get(digest) ?? {}) : undefined;
   }
 
   /** Returns `NAME[:TAG]@DIGEST`, or `name` itself if its digest is not known. */
@@ -200,14 +227,13 @@ export class ImagePins {
   #set(name: string, pin: Pin): void {
     const key = qualifyImageName(name);
     if (JSON.stringify(this.#pins.get(key)) === JSON.stringify(pin)) return;
-    this.#pins.delete(key);
     this.#pins.set(key, pin);
-    this.#isChanged = true;
+    this.#changed.add(key);
   }
 
   /**
    * Records the images of a restored release, so that the next deployment keeps them. A build or load that has never
-   * been deployed still counts as new. The caller holds the deployment lock.
+   * been deployed still counts as new.
    */
   async rollBack(context: ReleaseContext, references: readonly string[]): Promise<void> {
     for (const [name, pin] of new Map(this.#pins)) {
@@ -221,7 +247,7 @@ export class ImagePins {
     await this.save(context);
   }
 
-  /** Records the pulled digests, and those that `names` resolve to. The caller holds the deployment lock. */
+  /** Records the pulled digests, and those that `names` resolve to. */
   async save(context: ReleaseContext, names: readonly string[] = []): Promise<void> {
     for (const name of names) {
       const reference = this.resolve(name);
@@ -234,12 +260,28 @@ export class ImagePins {
       if (reference !== name && this.isLoaded(name))
         this.#set(name, { ...(reference === pin?.reference && pin), reference, loadedMs });
     }
-    if (!this.#isChanged) return;
     const metadata = pinsNameOf(context);
-    const data = { pins: JSON.stringify(Object.fromEntries([...this.#pins].slice(-pinsMax))) };
-    const options = { type: "apply", force: true, fieldManager: "agent" } as const;
-    await context.client.patch(configMaps, metadata, { apiVersion: "v1", kind: "ConfigMap", metadata, data }, options);
-    this.#isChanged = false;
+    // Another command may be saving other names.
+    while (this.#changed.size > 0) {
+      const stored = this.#stored;
+      const merged = <T>(theirs: readonly (readonly [string, T])[], ours: ReadonlyMap<string, T>): string => {
+        const entries = [
+          ...theirs.filter(([key]) => !this.#changed.has(key)),
+          ...[...ours].filter(([key]) => this.#changed.has(key)),
+        ];
+        return JSON.stringify(Object.fromEntries(entries.slice(-pinsMax)));
+      };
+      const data = { pins: merged(pinsIn(stored), this.#pins), sources: merged(sourcesIn(stored), this.#sources) };
+      try {
+        this.#stored = await (stored
+          ? context.client.update(configMaps, { ...stored, data })
+          : context.client.create(configMaps, { metadata, data }));
+        this.#changed.clear();
+      } catch (error) {
+        if (!isReason(error, "Conflict", "AlreadyExists", stored ? "NotFound" : "Conflict")) throw error;
+        this.#stored = await undefinedIfNotFound(context.client.get(configMaps, metadata));
+      }
+    }
   }
 }
 
@@ -260,18 +302,12 @@ async function findDigestProblem(
 }
 
 /**
- * Returns the reference by digest for an application with a single image. The caller holds the deployment lock, unless
- * this is a dry run, which neither pulls nor records anything.
+ * Returns the reference by digest for an application with a single image.
  *
  * @throws ReleaseError if the image cannot be pulled
  */
-export async function pinImage(
-  context: ReleaseContext,
-  name: string,
-  options: PullOptions & { readonly dryRun?: boolean } = {},
-): Promise<string> {
+export async function pinImage(context: ReleaseContext, name: string, options: PullOptions): Promise<string> {
   const pins = await ImagePins.read(context);
-  if (options.dryRun) return pins.resolve(name);
   await deletePullPods(context);
   const isUpdate = options.policy === "Always";
   if (isUpdate || !isDigestReference(pins.resolve(name))) {
@@ -287,12 +323,11 @@ export async function pinImage(
 
 /**
  * Records a pull of `name` for every application that has pinned it from its registry, and returns those applications.
- * It takes no deployment lock, which a tenant could hold indefinitely, and warns about a running deployment instead.
  *
  * @param repoDigests the pulled image's references by digest
  */
 export async function updatePulledPins(
-  context: Pick<ReleaseContext, "client" | "clock" | "warn">,
+  context: Pick<ReleaseContext, "client" | "warn">,
   name: string,
   repoDigests: readonly string[],
 ): Promise<readonly string[]> {
@@ -317,8 +352,5 @@ export async function updatePulledPins(
       (error: unknown) => warn(`${application} keeps its recorded digest: ${errorMessage(error)}`),
     );
   }
-  const locked = (await listLockedApplications(context)).map((each) => `${each.namespace}/${each.application}`);
-  for (const application of updated.filter((each) => locked.includes(each)))
-    warn(`${application} is being deployed, and may keep its recorded digest`);
-  return updated.filter((each) => !locked.includes(each));
+  return updated;
 }

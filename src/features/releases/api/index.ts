@@ -1,48 +1,22 @@
-export {
-  type ApplicationRef,
-  type ApplicationState,
-  applyObject,
-  declaredObjectsOf,
-  deleteObject,
-  findDrift,
-  listApplicationObjects,
-  mergePatch,
-  readApplicationState,
-  removedManifestsOf,
-  resourceOf,
-} from "./application.ts";
+export * from "./application.ts";
 export { type ReleaseContext, ReleaseError } from "./context.ts";
-export {
-  type Declaration,
-  findRisks,
-  type ManagedApplication,
-  planRelease,
-  rememberRemovedRoutes,
-  requireAccepted,
-  type Rollout,
-} from "./deployment.ts";
-export { hiddenValue } from "./diff.ts";
-export { deleteHistory, listReleases, readReleaseHistory } from "./history.ts";
-export { acquireDeploymentLock, listLockedApplications, withDeploymentLock } from "./lock.ts";
-export {
-  findObject,
-  isClaim,
-  isConfig,
-  isImmutableConfig,
-  isWorkload,
-  kindNameKey,
-  variableVolumePrefix,
-} from "./manifests.ts";
-export { findUnusedConfigs } from "./references.ts";
-export { isCompletedRelease, type Release, type ReleaseChange, type ReleaseSource, shortCommit } from "./release.ts";
-export { type AcceptedRisks, describeRisk, type Risk } from "./risks.ts";
-export { findHostRisks } from "./host-risks.ts";
+export * from "./deployment.ts";
+export { diffManifests, hiddenValue, summarizeChanges } from "./diff.ts";
+export { findEdits } from "./drift.ts";
+export * from "./history.ts";
+export * from "./image-pins.ts";
+export * from "./manifests.ts";
+export { assignedNodeOf, persistentMountsOf } from "./persistent-mounts.ts";
+export { deletePullPods, pullOnNode } from "./pull-pod.ts";
+export { findUnusedConfigs, findUnusedPolicies } from "./references.ts";
+export * from "./release.ts";
+export * from "./request.ts";
+export { describeRisk, type Risk, unacceptedRisksOf } from "./risks.ts";
+export { planRollback, type RollbackOptions, type RollbackPlan } from "./rollback.ts";
 export { hostRisksOf, isProtectedRoute, removesRoute } from "./route-risks.ts";
-export { type Blanks, hiddenWordPrefix } from "./variable-risks.ts";
-export { volumeRisksOf } from "./volume-risks.ts";
-export { builtImageNameOf, ImagePins, pinImage, pinsNameOf, updatePulledPins } from "./image-pins.ts";
-export { deletePullPods } from "./pull-pod.ts";
-export { planRollback, rollBackFailedRelease, type RollbackOptions, type RollbackPlan } from "./rollback.ts";
 export { planScale } from "./scale.ts";
 export { type ApplicationSettings, contentHashOf, settingsNameOf } from "./settings.ts";
-export { assignedNodeOf, persistentMountsOf } from "./persistent-mounts.ts";
+export * from "./submit.ts";
+export { authorsOf, findAuthorRisks, findHostRisks } from "./tenant-risks.ts";
+export { type Blanks, hiddenWordPrefix } from "./variable-risks.ts";
+export { volumeRisksOf } from "./volume-risks.ts";

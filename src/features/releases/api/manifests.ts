@@ -12,7 +12,7 @@ import {
 import { type Draft, type KubeObject, podTemplateOf } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Job } from "#api/types/batch.v1.ts";
-import type { Secret, Service } from "#api/types/core.v1.ts";
+import type { ConfigMap, Secret, Service } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import { cloneJson } from "#lib/base/index.ts";
 import { opaqueObject, tryDecodeJson } from "#lib/base/schema/index.ts";
@@ -37,6 +37,11 @@ export const decodeManifests = (base64: string | undefined) =>
 
 /** Such an object is named after its content, so releases share it instead of copying it. */
 export const isImmutableConfig = (object: KubeObject): boolean => (object as Draft<Secret>).immutable === true;
+
+export const configContentOf = (config: KubeObject): object => {
+  const { data, binaryData } = config as Draft<ConfigMap>;
+  return { ...data, ...binaryData };
+};
 
 /** Starts the name of a pod volume whose Secret is made from variables. The name stays the same if only they change. */
 export const variableVolumePrefix = "variable-";

@@ -1,7 +1,14 @@
 /** The API has no pull operation, so a pod obtains the image. The kubelet describes the image instead of running it. */
 import * as v from "valibot";
 import { resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
-import { containerOptionsPrefix, type Draft, findCondition, imageInspectedReason, isReason } from "#api/index.ts";
+import {
+  containerOptionsPrefix,
+  type Draft,
+  findCondition,
+  imageInspectedReason,
+  isReason,
+  parseTime,
+} from "#api/index.ts";
 import type { Event, Pod, PodSpec, PullPolicy } from "#api/types/core.v1.ts";
 import { sleep } from "#lib/base/index.ts";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
@@ -76,12 +83,15 @@ async function runPullPod(context: ReleaseContext, image: string, options: PullO
   }
 }
 
-/** Deletes the pods that an interrupted command left behind. The caller holds the deployment lock. */
-export async function deletePullPods({ client, namespace, application }: ReleaseContext): Promise<void> {
+/** Deletes the pods that an interrupted command left behind. Without `all`, it spares those that a command may be watching. */
+export async function deletePullPods(
+  { client, clock, namespace, application }: ReleaseContext,
+  { all = false } = {},
+): Promise<void> {
   const { items } = await client.list(pods, { namespace, labelSelector: `${pullForLabel}=${application}` });
-  await Promise.all(
-    items.map(({ metadata }) => undefinedIfNotFound(client.delete(pods, { namespace, name: metadata.name }))),
-  );
+  const isLeft = (pod: Pod): boolean =>
+    all || clock.now() - parseTime(pod.metadata.creationTimestamp)! > (outcomeOf(pod) ? 60_000 : pullMsMax);
+  await Promise.all(items.filter(isLeft).map(({ metadata }) => undefinedIfNotFound(client.delete(pods, metadata))));
 }
 
 function pullPodOf(

@@ -1,6 +1,6 @@
 /** The record of one deployment, and the rules of an application's history. Pure. */
 import * as v from "valibot";
-import type { Infer } from "#lib/base/schema/index.ts";
+import { dictionary, type Infer } from "#lib/base/schema/index.ts";
 
 const releaseChangeSchema = v.object({
   kind: v.string(),
@@ -18,18 +18,25 @@ export const releaseSchema = v.object({
   number: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
   /** RFC 3339. */
   time: v.string(),
-  /** Set by the API server. */
   user: v.string(),
+  /** The UID of its ReleaseRequest. A release without one was recorded by its client. */
+  request: v.optional(v.string()),
+  /** The other users whose declarations it has kept. */
+  authors: v.optional(v.array(v.string())),
+  /** When and by whom each stored variable had been set. */
+  variables: v.optional(dictionary(v.string())),
   /** Ends in `-dirty` if the checkout had uncommitted changes. */
   commit: v.optional(v.string()),
   /** The first line of the commit message. */
   subject: v.optional(v.string()),
   /** The Git remote and the path in it, or else the machine and the directory. */
   source: v.optional(v.string()),
-  /** `Applied` means that the objects were written, but that the client did not wait for the pods. */
-  status: v.picklist(["Deploying", "Applied", "Succeeded", "Failed", "Interrupted"]),
+  /** Only a release without a request is `Applied`, if its client did not wait for the pods, or `Interrupted`. */
+  status: v.picklist(["Deploying", "Succeeded", "Failed", "Canceled", "Applied", "Interrupted"]),
   /** The first line of the error. */
   message: v.optional(v.string()),
+  /** Whether the application had been changed by hand. */
+  revertedEdits: v.optional(v.boolean()),
   /** For a rollback, the release that it restored. */
   rollbackTo: v.optional(v.number()),
   /** Whether that rollback has kept the variables that it found. */

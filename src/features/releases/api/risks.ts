@@ -17,10 +17,12 @@ export interface Risk {
    * | `blank` | workload | variables or files | a value loses all or part of its text |
    * | `route` | host and path | protections | the route loses these protections |
    * | `host` | Ingress | hosts | a release or a stored variable of another user may have chosen these hosts |
+   * | `author` | user | settings | an administrator's release would carry what this user has chosen |
    * | `secret` | workload or Secret | variables | a rollback reverts a value that may have been revoked |
    * | `image` | workload | paths | a rollback opens data that newer code may have migrated |
    */
-  readonly type: "writer" | "detach" | "replace" | "move" | "split" | "blank" | "route" | "host" | "secret" | "image";
+  readonly type:
+    "writer" | "detach" | "replace" | "move" | "split" | "blank" | "route" | "host" | "author" | "secret" | "image";
   readonly name: string;
   readonly items: readonly string[];
 }
@@ -42,7 +44,8 @@ export function describeRisk({ type, name, items }: Risk): string {
     split: `the volume ${name} starts empty, although the project ${list} may have one of that name; to share files, use a bind mount or NFS`,
     blank: `${name}: ${list} would become empty, or lose the value of a variable; is an env file missing?`,
     route: `${name} is served without its ${list}`,
-    host: `the Ingress ${name} is applied for ${list} with your permissions; other users of the namespace can edit its releases and stored variables`,
+    host: `the Ingress ${name} is applied for ${list} with your permissions; other users of the namespace can make its releases and store its variables`,
+    author: `${list} would come from ${name}, and not from you; check what you are deploying`,
     secret: `${name} reverts ${list}; an old password or key may no longer be valid`,
     image: `${name} opens its data in ${list} with another image, which may not be able to read it`,
   }[type];

@@ -8,19 +8,11 @@ import {
 } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Secret } from "#api/types/core.v1.ts";
-import { cloneJson, errorMessage } from "#lib/base/index.ts";
-import {
-  type ApplicationState,
-  declaredObjectsOf,
-  isOwnObject,
-  isRejectedWorkload,
-  readApplicationState,
-  resourceOf,
-} from "./application.ts";
+import { cloneJson } from "#lib/base/index.ts";
+import { type ApplicationState, isOwnObject, readApplicationState, resourceOf } from "./application.ts";
 import { ReleaseError } from "./context.ts";
-import { type ManagedApplication, markMixedRelease, planRelease, requireAccepted } from "./deployment.ts";
-import { restorableManifestsOf, updateRelease } from "./history.ts";
-import { ImagePins } from "./image-pins.ts";
+import { type DeploymentPlan, type ManagedApplication, planRelease } from "./deployment.ts";
+import { restorableManifestsOf } from "./history.ts";
 import {
   findObject,
   isClaim,
@@ -29,19 +21,11 @@ import {
   isWorkload,
   releaseManifestsOf,
   variableVolumePrefix,
-  workloadImagesOf,
 } from "./manifests.ts";
-import {
-  redeploymentOf,
-  defaultRollbackTarget,
-  isCompletedRelease,
-  type Release,
-  type ReleaseChange,
-} from "./release.ts";
+import { redeploymentOf, defaultRollbackTarget, isCompletedRelease, type Release } from "./release.ts";
 import { persistentMountsOf } from "./persistent-mounts.ts";
-import { requireImages } from "./require-images.ts";
-import { type AcceptedRisks, describeRisk, type Risk, rollbackRisksOf } from "./risks.ts";
-import { findHostRisks } from "./host-risks.ts";
+import { type Risk, rollbackRisksOf } from "./risks.ts";
+import { authorsOf, findAuthorRisks, findHostRisks } from "./tenant-risks.ts";
 import { contentHashOf } from "./settings.ts";
 
 export interface RollbackOptions {
@@ -53,21 +37,14 @@ export interface RollbackOptions {
   readonly isAutomatic?: boolean;
 }
 
-export interface RollbackPlan extends Pick<RollbackOptions, "keepsVariables"> {
+export interface RollbackPlan extends DeploymentPlan {
   readonly target: Release;
-  readonly changes: readonly ReleaseChange[];
-  readonly risks: readonly Risk[];
   /** The release that ran last, if it cannot be read. `risks` then assumes that every image and secret changes. */
   readonly damagedRelease?: number | undefined;
   /** The workloads that run to completion, such as migrations. Their definitions are restored, but they do not run. */
-  readonly notRerun: readonly string[];
-  /**
-   * Checks the images, restores the release, and waits until it is healthy. The user reviews a plan without the
-   * deployment lock, so plan again with the lock, and pass the risks of the first plan.
-   *
-   * @returns the new release, or undefined if there was nothing to restore
-   */
-  apply(accepted: AcceptedRisks): Promise<Release | undefined>;
+  readonly tasks: readonly KubeObject[];
+  /** The risks of going back in time, which an automatic rollback accepts. */
+  readonly reverted: readonly Risk[];
 }
 
 /** Changes nothing. Rejects with a ReleaseError if the release cannot be restored. */
@@ -116,65 +93,25 @@ export async function planRollback(
   const tasks = workloads.filter((each) => application.isTask(each, manifests, present));
   const notRerun = tasks.map(({ metadata }) => metadata.name!);
   const reverted = rollbackRisksOf(lastRun, plan.manifests).filter(({ name }) => !notRerun.includes(name));
-  const risks = [
-    ...plan.risks,
-    ...(await findHostRisks(application, manifests, present)),
-    ...(isAutomatic ? [] : reverted),
-  ];
+  const wasEdited = releases.findLast(({ rollbackTo }) => rollbackTo === undefined)?.revertedEdits;
+  const changed = plan.changes.filter(({ kind, action }) => isWorkload({ kind, metadata: {} }) && action !== "delete");
+  // An automatic rollback returns to what was running, unless that had been edited.
+  const authors = isAutomatic && !wasEdited ? [] : authorsOf(state, target);
+  const ofOthers = await Promise.all([
+    findHostRisks(application, manifests, present),
+    findAuthorRisks(application, () => changed.map(({ name }) => [name, authors])),
+  ]);
   return {
+    ...plan,
+    // What was not confirmed keeps its authors.
+    draft: ofOthers[1].length > 0 ? plan.draft : { ...plan.draft, authors: authorsOf(state, target) },
     target,
-    keepsVariables,
     changes: plan.changes.map((each) => (notRerun.includes(each.name) ? { ...each, restarts: false } : each)),
-    risks,
+    risks: [...plan.risks, ...ofOthers.flat(), ...(isAutomatic ? [] : reverted)],
     damagedRelease: lastRun ? undefined : last?.number,
-    notRerun,
-    async apply(accepted) {
-      requireAccepted(risks, accepted);
-      for (const risk of isAutomatic ? reverted.filter(({ type }) => type === "image") : [])
-        application.warn(describeRisk(risk));
-      await requireImages(
-        application,
-        workloads.filter((each) => !tasks.includes(each)),
-      );
-      return plan.apply(accepted, async (rollout) => {
-        if (!isAutomatic)
-          await (await ImagePins.read(application)).rollBack(application, workloads.flatMap(workloadImagesOf));
-        await application.restore(rollout, tasks);
-      });
-    },
+    tasks,
+    reverted,
   };
-}
-
-/**
- * Rolls the whole application back after its last release has failed. If that has a risk or fails, the application is
- * left with parts of both releases, which the history and `agent status` then show. Returns a sentence for the user.
- */
-export async function rollBackFailedRelease(application: ManagedApplication): Promise<string | undefined> {
-  const { history } = await readApplicationState(application);
-  const number = history.findLast(({ release }) => isCompletedRelease(release))?.release.number;
-  // A deployment without changes has failed for another reason, which no rollback would remove.
-  if (number === undefined || number === history.at(-1)!.release.number) return undefined;
-  let cause: string;
-  try {
-    const plan = await planRollback(application, { number, isAutomatic: true });
-    if (plan.risks.length === 0) {
-      await plan.apply([]);
-      return `Rolled back ${application.title} to release ${number}.`;
-    }
-    cause = `needs your confirmation: ${plan.risks.map(describeRisk).join("; ")}`;
-  } catch (error) {
-    cause = `failed too: ${errorMessage(error)}`;
-  }
-
-  const state = await readApplicationState(application);
-  const { release } = state.history.at(-1)!;
-  const workloads = declaredObjectsOf(state).filter(({ manifest }) => isWorkload(manifest));
-  const rejected = workloads.filter(isRejectedWorkload);
-  const mixed = rejected.map(({ manifest }) => manifest.metadata.name!);
-  if (!isCompletedRelease(release)) await updateRelease(application, { ...release, mixed });
-  const marked = [...rejected, ...workloads].slice(0, 1).map(({ manifest }) => manifest);
-  await markMixedRelease(application, marked, String(number));
-  return `The rollback to release ${number} ${cause}\nTo review it, run "${application.commands.rollback} ${number}".`;
 }
 
 function undefinedIfDamaged(error: unknown): undefined {
@@ -183,7 +120,7 @@ function undefinedIfDamaged(error: unknown): undefined {
 }
 
 function findTarget(
-  { title, namespace, commands }: ManagedApplication,
+  { title, namespace, historyCommand }: ManagedApplication,
   history: readonly Release[],
   number?: number,
 ): Release {
@@ -191,7 +128,7 @@ function findTarget(
   if (target) return target;
   const wanted = number === undefined ? "earlier release that succeeded" : `release ${number}`;
   throw new ReleaseError(
-    `${title} has no ${wanted} in the namespace ${namespace}; "${commands.history}" lists its releases`,
+    `${title} has no ${wanted} in the namespace ${namespace}; "${historyCommand}" lists its releases`,
   );
 }
 

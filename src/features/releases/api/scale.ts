@@ -4,13 +4,17 @@ import type { Deployment } from "#api/types/apps.v1.ts";
 import { cloneJson } from "#lib/base/index.ts";
 import { declaredObjectsOf, isRejectedWorkload, readApplicationState } from "./application.ts";
 import { ReleaseError } from "./context.ts";
-import { type ManagedApplication, planRelease } from "./deployment.ts";
+import { type DeploymentPlan, type ManagedApplication, planRelease } from "./deployment.ts";
 import { summarizeChanges } from "./diff.ts";
 import { redeploymentOf } from "./release.ts";
-import type { AcceptedRisks } from "./risks.ts";
+import { authorsOf } from "./tenant-risks.ts";
 
 /** Plans a release that changes only a Deployment's replicas. It needs no source files, and changes nothing. */
-export async function planScale(application: ManagedApplication, name: string, replicas: number) {
+export async function planScale(
+  application: ManagedApplication,
+  name: string,
+  replicas: number,
+): Promise<DeploymentPlan> {
   const state = await readApplicationState(application);
   const declared = declaredObjectsOf(state).find(
     ({ manifest }) => manifest.kind === "Deployment" && manifest.metadata.name === name,
@@ -28,12 +32,12 @@ export async function planScale(application: ManagedApplication, name: string, r
   const { annotations = {} } = manifest.metadata;
   if (composeReplicasAnnotation in annotations) annotations[composeReplicasAnnotation] = String(replicas);
   const origin = redeploymentOf(declared.release ?? {}, state.history.length);
-  const { risks, apply } = await planRelease(application, state, {
+  return planRelease(application, state, {
     ...origin,
     mixed: isRejectedWorkload(declared) ? [name] : [],
+    authors: authorsOf(state, declared.release),
     applied: [manifest],
     stale: [],
     isPartial: true,
   });
-  return { risks, apply: (accepted: AcceptedRisks) => apply(accepted, (rollout) => application.restore(rollout, [])) };
 }

@@ -45,7 +45,6 @@ export async function readSettings(context: ReleaseContext): Promise<Application
   };
 }
 
-/** The caller holds the deployment lock. */
 export async function writeSettings(
   context: ReleaseContext,
   stored: ApplicationSettings,

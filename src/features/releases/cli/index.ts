@@ -1,6 +1,4 @@
 export { describeReleaseTarget, formatReleaseChanges, formatReleaseHistory } from "./format.ts";
-export { lockSession } from "./lock.ts";
+export { describeNewRelease, formatRisks, releasePlanOf, type WithConsent } from "./plan.ts";
+export { planRollbackCommand } from "./rollback.ts";
 export { readReleaseSource } from "./source.ts";
-export { commandPlanOf } from "./rollback.ts";
-export { explainInterruption } from "./interruption.ts";
-export { confirmRisks, formatRisks } from "./confirm.ts";

@@ -23,7 +23,7 @@ import type { ConvertedMount } from "./mounts.ts";
 import { type HostCheckout, hostCheckoutOf } from "./bind-mounts.ts";
 import { warnOfHostAccess } from "./host-access.ts";
 
-export interface ConvertedProject extends Pick<LoadedProject, "hasStoredHosts" | "blanks"> {
+export interface ConvertedProject extends Pick<LoadedProject, "hasStoredHosts" | "variableAuthors" | "blanks"> {
   readonly project: Project;
   readonly namespace: string;
   /** Objects that do not belong to a single service. */
@@ -106,6 +106,7 @@ export function convertProject(
     project,
     disabled,
     hasStoredHosts: loaded.hasStoredHosts,
+    variableAuthors: loaded.variableAuthors,
     blanks: loaded.blanks,
     namespace: target.namespace,
     historyLimit: historyLimitOf(project, notes),

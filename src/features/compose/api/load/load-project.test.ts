@@ -211,7 +211,7 @@ describe("a project cannot exhaust memory", () => {
 test("a pasted Compose file requires a project name", () => {
   const pasted = { file: "services: {web: {image: $A}}", variables: "A=b" };
   expect(() => loadPastedProject({ ...pasted, name: "" })).toThrow("the project has no name");
-  expect(loadPastedProject({ ...pasted, name: "shop" }).loaded.project).toMatchObject({
+  expect(loadPastedProject({ ...pasted, name: "shop" }).project).toMatchObject({
     name: "shop",
     services: { web: { image: "b" } },
   });

@@ -57,6 +57,8 @@ export interface LoadedProject {
   readonly withAllProfiles: Project;
   /** Whether a stored variable has supplied the host name of a route. */
   readonly hasStoredHosts: boolean;
+  /** When and by whom each stored variable was set. */
+  readonly variableAuthors?: Readonly<Record<string, string>> | undefined;
   readonly blanks: Blanks;
   readonly directory: string;
   readonly environment: Environment;

@@ -17,12 +17,9 @@ const directory = "/(…)";
 export function loadPastedProject(
   pasted: PastedProject,
   stored: StringMapping = {},
-): {
-  readonly loaded: LoadedProject;
-  readonly files: ProjectFileSystem;
-} {
+): LoadedProject & { readonly files: ProjectFileSystem } {
   const request = { ...requestOf(pasted, stored), name: pastedProjectNameOf(pasted) };
-  return { files: request.files, loaded: loadProject(request) };
+  return { ...loadProject(request), files: request.files };
 }
 
 /** Throws ComposeError. */

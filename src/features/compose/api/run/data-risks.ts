@@ -15,7 +15,7 @@ import { imageInfoOf } from "../convert/anonymous-volumes.ts";
 import type { ConvertedProject } from "../convert/convert.ts";
 import { claimNameOf } from "../convert/storage.ts";
 import type { Workload } from "../convert/workload.ts";
-import { toDnsLabel } from "../names.ts";
+import { projectLabel, toDnsLabel } from "../names.ts";
 import type { ProjectHandle } from "./observer.ts";
 
 /** Finds the images that have replaced a `VOLUME` with data by one without, as PostgreSQL 18 did. Pure. */
@@ -40,14 +40,12 @@ export function imageMoveRisksOf(before: readonly KubeObject[], applied: readonl
 /**
  * Docker gives the projects that name one volume the same files, but a claim belongs to one namespace. A claim does not
  * tell whether its name had its project's prefix, so both names are compared.
- *
- * @param warn gets what cannot be checked, because the user may not list claims in all namespaces
+ * A user who may not list the claims of all namespaces gets a warning.
  */
 export async function findSplitVolumeRisks(
-  { client }: ProjectHandle,
-  { project }: ConvertedProject,
+  { client, warn }: ProjectHandle,
+  { project }: Pick<ConvertedProject, "project">,
   of: Pick<ApplicationState, "present" | "neighbors"> & { readonly applied: readonly KubeObject[] },
-  warn?: (text: string) => void,
 ): Promise<readonly Risk[]> {
   const created = of.applied.filter(
     (each) => isClaim(each) && !findObject(of.present, each) && !findObject(of.neighbors, each),
@@ -59,7 +57,7 @@ export async function findSplitVolumeRisks(
   const isDefault = (key: string, name: string): boolean => name === `${project.name}_${key}`;
   try {
     const { items } = await client.list(resourceReferences.persistentVolumeClaims, {
-      labelSelector: `${composeProjectLabel},${composeProjectLabel}!=${projectLabelOf(created)}`,
+      labelSelector: `${composeProjectLabel},${composeProjectLabel}!=${projectLabel(project.name)}`,
     });
     return volumes.flatMap(([key, { name }]): Risk[] => {
       const projects = items.flatMap(({ metadata: { name: claim, labels } }) => {
@@ -73,9 +71,7 @@ export async function findSplitVolumeRisks(
     if (!isReason(error, "Forbidden")) throw error;
     for (const [key, { name }] of volumes)
       if (!isDefault(key, name))
-        warn?.(`the volume ${name} starts empty; unlike in Docker, projects that use this name do not share its files`);
+        warn(`the volume ${name} starts empty; unlike in Docker, projects that use this name do not share its files`);
     return [];
   }
 }
-
-const projectLabelOf = ([claim]: readonly KubeObject[]): string => claim!.metadata.labels![composeProjectLabel]!;

@@ -1,6 +1,7 @@
 /** Stops and removes a project's services. It does not need the Compose files. */
 import type { KubeObject } from "#api/index.ts";
 import {
+  cancelReleases,
   deleteHistory,
   deleteObject,
   isClaim,
@@ -46,6 +47,7 @@ const isNeededBy = (workload: Workload, other: Workload): boolean => dependsOn(o
 export async function down(handle: ProjectHandle, options: DownOptions): Promise<readonly string[]> {
   const { services, isDeleted, deletesAnonymous = false, timeoutSeconds } = options;
   const context = releaseContextOf(handle);
+  await cancelReleases(context);
   const [state, before] = await Promise.all([readApplicationState(context), takeProjectSnapshot(handle)]);
   const operation = { handle, observer: new ProjectObserver(handle), before, timeoutSeconds };
   const isChosen = (service: string | undefined) => service === undefined || (services?.includes(service) ?? true);
@@ -70,7 +72,7 @@ export async function down(handle: ProjectHandle, options: DownOptions): Promise
   if (rest.some(isProtectedRoute)) await rememberRemovedRoutes(context, state, { applied: [], stale: rest });
   await Promise.all(rest.filter((each) => !isConfig(each)).map((each) => deleteObject(handle, each)));
   if (options.deletesHistory && remainingServices.size === 0) await deleteHistory(context);
-  await deletePullPods(context);
+  await deletePullPods(context, { all: true });
   const isRemoved = (consumer: KubeObject) =>
     consumer.metadata.labels?.[composeLabels.project] === projectLabel(handle.project) &&
     ["Pod", "ReplicaSet", "ControllerRevision"].includes(consumer.kind!) &&
@@ -101,6 +103,7 @@ export async function stop(
   services: readonly string[],
   { timeoutSeconds }: StopOptions = {},
 ): Promise<void> {
+  await cancelReleases(releaseContextOf(handle));
   const before = await takeProjectSnapshot(handle);
   const operation = { handle, observer: new ProjectObserver(handle), before, timeoutSeconds };
   const isKill = timeoutSeconds === 0;

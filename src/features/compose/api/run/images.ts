@@ -3,6 +3,7 @@ import { resourceReferences } from "#api/client/index.ts";
 import { internalAddressOf, isConditionTrue, isDigestReference, type Manifest } from "#api/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import {
+  type ApplicationState,
   ImagePins,
   deletePullPods,
   isClaim,
@@ -15,8 +16,9 @@ import { localPortsAnnotation, sharedDirectoriesAnnotation, type TargetCluster }
 import type { Workload } from "../convert/workload.ts";
 import type { Project } from "../model.ts";
 import { ComposeError } from "../diagnostics.ts";
+import { projectSelector } from "../names.ts";
 import { readNamespaceLabels } from "./namespace.ts";
-import { emptyIfDenied, type ProjectHandle, type ProjectSnapshot, servicePodsOf } from "./observer.ts";
+import { emptyIfDenied, type ProjectHandle, servicePodsOf } from "./observer.ts";
 import { serviceTemplateOf } from "../convert/pod-template.ts";
 import { releaseContextOf } from "./application.ts";
 import { serviceImageOf } from "../convert/container.ts";
@@ -24,7 +26,7 @@ import type { ConvertedProject } from "../convert/convert.ts";
 
 export type ClusterInventory = Required<
   Pick<TargetCluster, "namespace" | "namespaceLabels" | "nodes" | "images" | "deployed" | "settings">
->;
+> & { readonly state: ApplicationState };
 
 /** If the user may not list nodes, `nodes` is empty, which the conversion takes as unknown. */
 export async function readClusterInventory(handle: ProjectHandle, project?: Project): Promise<ClusterInventory> {
@@ -50,6 +52,7 @@ export async function readClusterInventory(handle: ProjectHandle, project?: Proj
       workloads: state.present.filter(isWorkload) as Workload[],
       removed: removedManifestsOf(state).filter(isWorkload) as Workload[],
     },
+    state,
     settings: state.settings,
     images,
   };
@@ -64,8 +67,8 @@ export function readProjectPins(handle: ProjectHandle, project: Project | undefi
 }
 
 /**
- * Records the digests that the names now have at their registries, for the next `up`. The caller holds the deployment
- * lock. Rejects with ComposeError.
+ * Records the digests that the names now have at their registries, for the next `up`.
+ * Rejects with ComposeError.
  */
 export async function pullProjectImages(handle: ProjectHandle, names: readonly string[]): Promise<void> {
   const context = releaseContextOf(handle);
@@ -91,7 +94,6 @@ export async function pinProjectImages(
   handle: ProjectHandle,
   conversion: ConvertedProject,
   services: readonly string[],
-  before: Pick<ProjectSnapshot, "pods"> = { pods: [] },
 ): Promise<{ readonly images: ImagePins; readonly imageInfo: ReadonlyMap<string, ImageInfo> }> {
   const { project } = conversion;
   const context = releaseContextOf(handle);
@@ -111,13 +113,17 @@ export async function pinProjectImages(
     const reference = images.resolve(image);
     return !isDigestReference(reference) || (!isMounted && imageInfoOf(workload)?.image !== reference);
   });
-  await deletePullPods(context);
+  const selection = { namespace: handle.namespace, labelSelector: projectSelector(handle.project) };
+  const [pods] =
+    unknown.length > 0
+      ? await Promise.all([handle.client.list(resourceReferences.pods, selection), deletePullPods(context)])
+      : [];
   const imageInfo = new Map<string, ImageInfo>();
   const pulls = Array.from(
     Map.groupBy(unknown, ({ image }) => image),
     async ([image, users]) => {
       const podSpec = serviceTemplateOf(users[0].workload).spec;
-      const preferredNode = servicePodsOf(before, users[0].name).find(({ status }) =>
+      const preferredNode = servicePodsOf({ pods: pods!.items }, users[0].name).find(({ status }) =>
         isConditionTrue(status?.conditions, "Ready"),
       )?.spec.nodeName;
       const outcome = await images.pull(context, image, { podSpec, preferredNode });

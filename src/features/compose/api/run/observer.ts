@@ -2,13 +2,14 @@
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import { isNodeSilent, isReason } from "#api/index.ts";
 import type { Event, Pod, Service } from "#api/types/core.v1.ts";
+import type { ReleaseContext } from "#features/releases/api/index.ts";
 import { type Clock, sleep, untilAborted } from "#lib/base/index.ts";
 import type { Workload } from "../convert/workload.ts";
 import { composeLabels, projectSelector, composeServiceOf } from "../names.ts";
 import { type ContainerState, containerStateOf } from "./container-state.ts";
 
 /** A project in a cluster, with the client and callbacks needed to operate on it. */
-export interface ProjectHandle {
+export interface ProjectHandle extends Pick<ReleaseContext, "awaitChange"> {
   readonly client: Client;
   readonly clock: Pick<Clock, "after" | "now">;
   readonly project: string;
@@ -87,6 +88,7 @@ export class ProjectObserver {
   readonly #handle: ProjectHandle;
   #next: Promise<ProjectSnapshot> | undefined;
   #sinceMs: number;
+  #hasNewCaller = false;
   /** The last snapshot for which the nodes were listed. */
   #withNodes: ProjectSnapshot | undefined;
 
@@ -98,6 +100,7 @@ export class ProjectObserver {
   /** Polls until `check` returns a value other than undefined. `check` sees only snapshots taken after this call. */
   async until<T>(check: (snapshot: ProjectSnapshot) => T | undefined): Promise<T> {
     this.#sinceMs = this.#handle.clock.now();
+    this.#hasNewCaller = true;
     for (;;) {
       const result = check(await untilAborted((this.#next ??= this.#read()), this.#handle.signal));
       if (result !== undefined) return result;
@@ -108,6 +111,8 @@ export class ProjectObserver {
   async #read(): Promise<ProjectSnapshot> {
     const { clock } = this.#handle;
     await sleep(clock, Math.min(500, 15 + (clock.now() - this.#sinceMs) / 25));
+    await this.#handle.awaitChange?.(() => this.#hasNewCaller);
+    this.#hasNewCaller = false;
     this.#next = undefined;
     const last = this.#withNodes;
     if (last && clock.now() - last.nowMs < nodesAgeMsMax) return takeProjectSnapshot(this.#handle, last.silentNodes);

@@ -1,8 +1,11 @@
 /** Keeps a project's variables in a Secret, so that its users need no `.env`. */
+import * as v from "valibot";
 import { ensureNamespace, ignoreAlreadyExists, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
-import { decodeSecretText, encodeSecretText } from "#api/application/index.ts";
+import { decodeSecretText, encodeSecretText, variableAuthorsAnnotation } from "#api/application/index.ts";
 import { mapValues } from "#lib/base/index.ts";
+import { dictionary, tryDecodeJson } from "#lib/base/schema/index.ts";
+import type { LoadedProject } from "../load/load-project.ts";
 import { ComposeError } from "../diagnostics.ts";
 import { selectsProject } from "../load/variable-origins.ts";
 import type { StringMapping } from "../model.ts";
@@ -15,6 +18,19 @@ const { secrets } = resourceReferences;
 /** Rejects if the user may not read Secrets, because the variables are then unknown. */
 export async function readStoredVariables(handle: ProjectHandle): Promise<StringMapping> {
   return mapValues((await readSecret(handle))?.data, (value) => decodeSecretText(value));
+}
+
+/** Loads a project with its stored variables, and notes who had set each of them. */
+export async function loadWithStoredVariables<T extends LoadedProject>(
+  handle: ProjectHandle,
+  load: (stored: StringMapping) => T,
+): Promise<T> {
+  const secret = await readSecret(handle);
+  const variableAuthors = tryDecodeJson(
+    dictionary(v.string()),
+    secret?.metadata.annotations?.[variableAuthorsAnnotation],
+  );
+  return { ...load(mapValues(secret?.data, (value) => decodeSecretText(value))), variableAuthors };
 }
 
 /**

@@ -5,7 +5,7 @@ import { shutdownReason } from "#api/kubun/index.ts";
 import { problemObjectOf } from "#api/problems/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { ConfigMap, Pod } from "#api/types/core.v1.ts";
-import { releaseSchema } from "#features/releases/api/release.ts";
+import { releaseSchema } from "#features/releases/api/index.ts";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import { historyOwnerOf } from "../../api/query.ts";
 import type { TimelineEntry } from "../../api/timeline.ts";

@@ -26,7 +26,6 @@ import {
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { ConfigMap, Event, Namespace, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
-import { listLockedApplications } from "#features/releases/api/lock.ts";
 import { fairShare, Retention, type World } from "#lib/base/index.ts";
 import { entryEndMs, type NodeRecord, type TimelineRecord } from "../../api/timeline-record.ts";
 import type { TimelineEntry } from "../../api/timeline.ts";
@@ -79,6 +78,7 @@ export class TimelineRecorder {
   #viewable: ReadonlyMap<string, boolean> = new Map();
   #scannedMs: number;
   /** The Jobs that have failed since the last scan, which may not see them any more. */
+  #releases: Informer<ConfigMap> | undefined;
   #failedJobs: Job[] = [];
   /** Likewise for the claims that were rewound, which a user may acknowledge at once. */
   #rewoundClaims: PersistentVolumeClaim[] = [];
@@ -129,7 +129,7 @@ export class TimelineRecorder {
       await this.#updateViewable(scan);
       this.#recordProblems(scan);
       this.#scannedMs = scan.timeMs;
-      await this.#endAbandonedReleases();
+      this.#endAbandonedReleases();
     }
     await this.#save(false);
     if (scan.unread.length > 0) throw new Error(`these lists cannot be read: ${scan.unread.join(", ")}`);
@@ -152,7 +152,11 @@ export class TimelineRecorder {
   async #watchObjects(): Promise<void> {
     const { configMaps, deployments, jobs, persistentVolumeClaims, pods } = resourceReferences;
     await this.#namespaces.synced;
-    await this.#watch(configMaps, (record) => this.#recordRelease(record), { labelSelector: releaseOfLabel }).synced;
+    const releases = this.#watch(configMaps, (record) => this.#recordRelease(record), {
+      labelSelector: releaseOfLabel,
+    });
+    await releases.synced;
+    this.#releases = releases;
     await this.#watch(deployments, (deployment, old) => this.#recordRollout(deployment, old)).synced;
     await this.#watch(pods, (pod, old) => this.#recordCrashes(pod, old)).synced;
     await this.#watch(jobs, (job, old) => {
@@ -219,18 +223,16 @@ export class TimelineRecorder {
     this.#journal.set(subject, { ...known, status, message, endTime });
   }
 
-  async #endAbandonedReleases(): Promise<void> {
-    const { client, world } = this.#options;
+  /** A record can be deleted before its release has ended. */
+  #endAbandonedReleases(): void {
+    const { world } = this.#options;
     const running = this.#journal.records.filter(
       ({ entry }) => entry.type === "release" && entry.status === "Deploying",
     );
-    if (running.length === 0) return;
-    const locks = await listLockedApplications({ client, clock: world.clock });
-    const locked = new Set(locks.map(({ namespace, application }) => `${namespace}/${application}`));
+    if (running.length === 0 || this.#releases === undefined) return;
+    const uids = new Set(Array.from(this.#releases.list(), ({ metadata }) => metadata.uid));
     for (const { subject, entry } of running) {
-      const { namespace } = entry.object;
-      const isUnchanged = this.#journal.latest(subject, namespace) === entry;
-      if (entry.type === "release" && isUnchanged && !locked.has(`${namespace}/${subject.split("/")[1]}`))
+      if (entry.type === "release" && !uids.has(subject.split("/")[2]!))
         this.#journal.set(subject, { ...entry, status: "Interrupted", endTime: formatTime(world.clock.now()) });
     }
   }

@@ -2,7 +2,7 @@
 import { ignoreAlreadyExists } from "#api/client/index.ts";
 import { isReason, parseHostPathId, pathsOverlap } from "#api/index.ts";
 import { backupRules, newBackupRule } from "#features/backup/api/index.ts";
-import type { ProjectHandle } from "./observer.ts";
+import type { ProjectHandle } from "../api/run/observer.ts";
 
 /**
  * Creates a BackupRule for each path that the user has not excluded. The rules are created with the caller's

@@ -6,8 +6,8 @@ import {
   type ProblemDefinition,
 } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { oneLine } from "#cli/output/index.ts";
 import { healthProblemDefinitions, podProblems } from "#features/health/problems/index.ts";
+import { oneLine } from "#lib/base/index.ts";
 
 /** These problems add nothing to the exit code, log or message that Compose prints. */
 const redundant: ReadonlySet<string> = new Set<keyof typeof healthProblemDefinitions>([

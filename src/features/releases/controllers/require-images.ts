@@ -1,9 +1,26 @@
 import { listLoadedImages, resourceReferences } from "#api/client/index.ts";
-import { isConditionTrue, isDigestReference, type KubeObject, podTemplateOf, workerImagePrefix } from "#api/index.ts";
-import { type ReleaseContext, ReleaseError } from "./context.ts";
-import { entriesByDigest } from "./image-pins.ts";
-import { workloadImagesOf } from "./manifests.ts";
-import { pullOnNode } from "./pull-pod.ts";
+import {
+  isConditionTrue,
+  isDigestReference,
+  type KubeObject,
+  type LoadedImage,
+  podTemplateOf,
+  workerImagePrefix,
+} from "#api/index.ts";
+import { entriesByDigest, pullOnNode, type ReleaseContext, ReleaseError, workloadImagesOf } from "../api/index.ts";
+
+const isGone = (loaded: readonly LoadedImage[], image: string): boolean =>
+  isDigestReference(image) &&
+  image.startsWith(workerImagePrefix) &&
+  !loaded.some(({ spec }) => image.endsWith(spec.digest));
+
+/** An image may have been pruned between its upload and its release. */
+export async function requireUploads({ client, namespace }: ReleaseContext, images: readonly string[]): Promise<void> {
+  const loaded = images.length > 0 ? await listLoadedImages(client, namespace) : [];
+  const gone = images.find((image) => isGone(loaded, image));
+  if (gone)
+    throw new ReleaseError(`the image ${gone} is no longer in the cluster; deploy again\nNo service was changed.`);
+}
 
 /**
  * Checks that the images of a release's workloads are obtainable, and has a node obtain those that are not running.
@@ -20,8 +37,7 @@ export async function requireImages(context: ReleaseContext, manifests: readonly
   refuse(
     [...users.keys()].filter(isDigestReference).flatMap((image) => {
       const entries = entriesByDigest(loaded, image);
-      const isGone = image.startsWith(workerImagePrefix) && !loaded.some(({ spec }) => image.endsWith(spec.digest));
-      if (entries.length === 0) return isGone ? `the image ${image} is no longer in the cluster` : [];
+      if (entries.length === 0) return isGone(loaded, image) ? `the image ${image} is no longer in the cluster` : [];
       if (entries.some(({ status }) => status.isAvailable)) return [];
       return `no ready node has the image ${image}, which was loaded on ${entries[0]!.spec.nodeName}`;
     }),

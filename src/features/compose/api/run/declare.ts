@@ -1,0 +1,266 @@
+/** Compares a converted project with the cluster. The client does so to show the plan, and the leader to carry it out. */
+import { undefinedIfNotFound } from "#api/client/index.ts";
+import type { KubeObject, Manifest } from "#api/index.ts";
+import type { Secret } from "#api/types/core.v1.ts";
+import {
+  type ApplicationState,
+  type Declaration,
+  findAuthorRisks,
+  findHostRisks,
+  findObject,
+  hostRisksOf,
+  isClaim,
+  isImmutableConfig,
+  isProtectedRoute,
+  isWorkload,
+  kindNameKey,
+  referencedBy,
+  type Release,
+  type ReleaseSource,
+  removedManifestsOf,
+  removesRoute,
+  resourceOf,
+  type Risk,
+  volumeRisksOf,
+} from "#features/releases/api/index.ts";
+import { equalJson, getKey, mapValues } from "#lib/base/index.ts";
+import { type ConvertedProject, type ConvertedService, objectsInApplyOrder } from "../convert/convert.ts";
+import { composeAnnotations, composeServiceOf, toDnsLabel } from "../names.ts";
+import { adaptToLiveClaim, findClassChanges } from "./claims.ts";
+import { findSplitVolumeRisks, imageMoveRisksOf } from "./data-risks.ts";
+import type { ProjectHandle } from "./observer.ts";
+import type { ComposeOperation } from "./workloads.ts";
+
+export type DeclaredProject = Omit<ConvertedProject, "warnings" | "retarget" | "images">;
+
+export interface UpOptions extends Pick<ComposeOperation, "timeoutSeconds"> {
+  /** The services to start. Dependencies that are not listed are not waited for. */
+  readonly services: readonly string[];
+  /** Services that get their volumes and files, but no pods, names or ports. */
+  readonly prepared?: readonly string[];
+  /** Services whose pods are replaced even if nothing changed. */
+  readonly recreated?: readonly string[];
+  /** Gives new anonymous volumes to the services that are recreated or have changed. */
+  readonly renewsVolumes?: boolean | undefined;
+  /** Services that are only started, and not updated, if they already exist. */
+  readonly unchanged?: readonly string[];
+  /** What to do with the project's services that the files do not define. Defaults to `warn`. */
+  readonly orphans?: "warn" | "remove" | "ignore";
+  readonly source?: ReleaseSource;
+  /** Further objects to apply, which are part of no release. */
+  readonly attachments?: readonly KubeObject[] | undefined;
+}
+
+/** The source of an order, as JSON. */
+export interface ProjectSource extends Omit<DeclaredProject, "services"> {
+  readonly services: readonly (readonly [string, ConvertedService])[];
+  readonly options: UpOptions;
+}
+
+/** Leaves out what only the client needs, such as build arguments. */
+export function sourceOf(converted: ConvertedProject, options: UpOptions): ProjectSource {
+  const { warnings: _, retarget: __, images: ___, ...conversion } = converted;
+  const { name, volumes, services } = conversion.project;
+  const project = {
+    name,
+    volumes,
+    services: mapValues(services, ({ depends_on, deploy }) => ({ depends_on, deploy })),
+  };
+  return {
+    ...conversion,
+    project: project as ConvertedProject["project"],
+    services: [...conversion.services],
+    options,
+  };
+}
+
+export const projectOf = (source: ProjectSource): DeclaredProject => ({
+  ...source,
+  services: new Map(source.services),
+});
+
+/** Changes nothing. */
+export async function declareProject(
+  handle: ProjectHandle,
+  state: ApplicationState,
+  conversion: DeclaredProject,
+  options: UpOptions,
+): Promise<Declaration> {
+  const { present, history } = state;
+  const { declaration, names } = declare(state, conversion, options);
+  const { applied } = declaration;
+  // A new value of a variable leads to a Secret that nothing uses yet.
+  const isNew = !applied.filter(isImmutableConfig).every(referencedBy(present.filter(isWorkload)));
+  if ((options.orphans ?? "warn") === "warn")
+    warnOfOrphans(handle, conversion, { workloads: present.filter(isWorkload) });
+  for (const name of servicesWithUnappliedProtection(conversion, present, applied))
+    handle.warn(
+      `the files remove a route of ${name} or change its protection; to apply that, run "agent compose up -d ${name}"`,
+    );
+  const [externals, classes, ...risks] = await Promise.all([
+    findMissingExternals(handle, conversion, names),
+    findClassChanges(handle, objectsInApplyOrder(conversion, names), present),
+    conversion.hasStoredHosts ? findHostRisks(handle, applied, present) : [],
+    findSplitVolumeRisks(handle, conversion, { ...state, applied }),
+    findAuthorRisks(handle, (user) => {
+      const known =
+        history.findLast(({ release }) => release.request && release.user === user && release.variables)?.release
+          .variables ?? {};
+      const changed = Object.entries(isNew ? (conversion.variableAuthors ?? {}) : {}).filter(
+        ([name, stamp]) => getKey(known, name) !== stamp,
+      );
+      return changed.map(([name, stamp]) => [`the stored variable ${name}`, [stamp.replace(/^\S+ /, "")]]);
+    }),
+  ]);
+  const ofData = [
+    ...imageMoveRisksOf([...present, ...removedManifestsOf(state)], applied),
+    ...oneOffRisksOf(state, conversion, options),
+  ];
+  return {
+    ...declaration,
+    variables: isNew ? conversion.variableAuthors : undefined,
+    problems: [...externals, ...classes],
+    risks: [...ofData, ...risks.flat()],
+  };
+}
+
+/** A one-off container is not part of a release, and may share data as in Docker. But it must find its service's data. */
+function oneOffRisksOf(
+  state: ApplicationState,
+  conversion: DeclaredProject,
+  { prepared = [] }: UpOptions,
+): readonly Risk[] {
+  const isPrepared = (object: KubeObject) => isWorkload(object) && prepared.includes(composeServiceOf(object)!);
+  const isNamedVolume = (object: KubeObject) =>
+    isClaim(object) && object.metadata.annotations?.[composeAnnotations.anonymousVolumeOf] === undefined;
+  return volumeRisksOf({
+    before: [...state.present, ...state.neighbors].filter((each) => isPrepared(each) || isNamedVolume(each)),
+    after: prepared.map((name) => conversion.services.get(name)!.workload),
+    removed: removedManifestsOf(state).filter(isPrepared),
+    sourcePaths: conversion.sourcePaths,
+  }).filter(({ type }) => type !== "writer");
+}
+
+/**
+ * A route belongs to its backend, although the labels of any service can protect it. A removed route counts too, because
+ * the conversion withholds a route whose protection it cannot translate. Pure.
+ */
+function servicesWithUnappliedProtection(
+  { services }: DeclaredProject,
+  present: readonly KubeObject[],
+  applied: readonly KubeObject[],
+): readonly string[] {
+  const dataOf = (secret: KubeObject | undefined) => (secret as Manifest<Secret> | undefined)?.data;
+  return [...services].flatMap(([name, { workload, objects }]) => {
+    if (findObject(applied, workload) || !findObject(present, workload)) return [];
+    const routes = objects.filter(isProtectedRoute);
+    const named = routes.flatMap(({ metadata }) => Object.values(metadata.annotations ?? {}));
+    const secrets = objects.filter(({ kind, metadata }) => kind === "Secret" && named.includes(metadata.name!));
+    const hasNewSecret = secrets.some((each) => !equalJson(dataOf(each), dataOf(findObject(present, each))));
+    const live = present.filter((each) => composeServiceOf(each) === name);
+    return hasNewSecret || hostRisksOf(routes, present).length > 0 || removesRoute(live, objects) ? [name] : [];
+  });
+}
+
+/** `names` are the services whose objects are applied. Pure. */
+function declare(state: ApplicationState, conversion: DeclaredProject, options: UpOptions) {
+  const { present, settings } = state;
+  const exists = (name: string) => present.some((each) => isWorkload(each) && composeServiceOf(each) === name);
+  const updated = options.services.filter((name) => !(options.unchanged?.includes(name) && exists(name)));
+  const names = [...updated, ...(options.prepared ?? [])];
+  const isApplied = (object: KubeObject) =>
+    isClaim(object) || isImmutableConfig(object) || [undefined, ...updated].includes(composeServiceOf(object));
+  const orphans = orphansOf(conversion, present);
+  const isPartial = updated.length < conversion.services.size;
+  // The other services still use the recorded checkout.
+  const { hostCheckout } = composeAnnotations;
+  const keepsCheckout = conversion.checkout === undefined || (isPartial && hostCheckout in settings.annotations);
+  const applied = objectsInApplyOrder(conversion, names)
+    .filter(isApplied)
+    .flatMap((each) => adaptToLiveClaim(each, present) ?? []);
+  const declaration: Declaration = {
+    ...options.source,
+    applied: [...applied, ...(options.attachments ?? [])],
+    blanks: conversion.blanks,
+    stale: staleObjects(conversion, present, options.orphans === "remove" ? [...updated, ...orphans] : updated),
+    orphans: options.orphans === "remove" ? [] : orphans.map(toDnsLabel),
+    disabled: conversion.disabled.map(toDnsLabel),
+    sourcePaths: conversion.sourcePaths,
+    isPartial,
+    historyLimit: conversion.historyLimit,
+    settings: {
+      key: conversion.key ?? settings.key,
+      annotations: keepsCheckout ? {} : { [hostCheckout]: JSON.stringify(conversion.checkout) },
+    },
+  };
+  return { declaration, names };
+}
+
+export function warnOfReplacedRelease(
+  { warn, project }: ProjectHandle,
+  latest: Release | undefined,
+  { source }: ReleaseSource = {},
+): void {
+  if (latest?.rollbackTo !== undefined)
+    warn(
+      `${latest.user} rolled ${project} back to release ${latest.rollbackTo}; this replaces it with the current files`,
+    );
+  if (source && latest?.source && source !== latest.source)
+    warn(
+      `${latest.user} deployed ${project} from ${latest.source}, and these files come from ${source}. ` +
+        "They share services and volumes; if this is another project, give it its own name with -p",
+    );
+}
+
+type Definitions = Pick<DeclaredProject, "project" | "disabled">;
+
+/** Returns the services of these objects that the files do not define, not even in a profile. */
+export const orphansOf = ({ project, disabled }: Definitions, objects: readonly KubeObject[]): readonly string[] =>
+  [...new Set(objects.flatMap((each) => composeServiceOf(each) ?? []))].filter(
+    (name) => !Object.hasOwn(project.services, name) && !disabled.includes(name),
+  );
+
+/** Warns about the deployed services that the files do not define. */
+export function warnOfOrphans(
+  { warn, project }: ProjectHandle,
+  definitions: Definitions,
+  { workloads }: { readonly workloads: readonly KubeObject[] },
+): void {
+  const orphans = orphansOf(definitions, workloads);
+  if (orphans.length === 0) return;
+  warn(
+    `the project ${project} has orphan services, which these files do not define: ${orphans.join(", ")}. ` +
+      "They were left as they are; to remove them, pass --remove-orphans",
+  );
+}
+
+async function findMissingExternals(
+  { client, namespace }: ProjectHandle,
+  { services }: DeclaredProject,
+  names: readonly string[],
+): Promise<readonly string[]> {
+  const checks = names
+    .flatMap((name) => services.get(name)!.externals)
+    .map(async ({ kind, name }) =>
+      (await undefinedIfNotFound(client.get(resourceOf({ kind }), { namespace, name })))
+        ? []
+        : [`the external ${kind}/${name} does not exist in the namespace ${namespace}; create it first`],
+    );
+  return (await Promise.all(checks)).flat();
+}
+
+/** Returns the objects of these services that the files no longer produce, old configuration, and unused networks. */
+function staleObjects(
+  conversion: DeclaredProject,
+  present: readonly KubeObject[],
+  services: readonly string[],
+): readonly KubeObject[] {
+  const wanted = new Set(objectsInApplyOrder(conversion).map(kindNameKey));
+  return present.filter((object) => {
+    const service = composeServiceOf(object);
+    if (isClaim(object) || wanted.has(kindNameKey(object))) return false;
+    return service === undefined
+      ? object.kind === "NetworkPolicy"
+      : isImmutableConfig(object) || services.includes(service);
+  });
+}

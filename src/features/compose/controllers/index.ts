@@ -1,0 +1,60 @@
+/** Carries out the releases of Compose projects. */
+import { findObject, planRelease, readApplicationState } from "#features/releases/api/index.ts";
+import type { ReleaseTool } from "#features/releases/controllers/index.ts";
+import type { Workload } from "../api/convert/workload.ts";
+import { composeServiceOf } from "../api/names.ts";
+import { composeApplicationOf } from "../api/run/application.ts";
+import { includeInBackups } from "./backup-rules.ts";
+import { declareProject, projectOf, type ProjectSource, warnOfReplacedRelease } from "../api/run/declare.ts";
+import { type ProjectHandle, ProjectObserver, takeProjectSnapshot } from "../api/run/observer.ts";
+import { type ComposeOperation, removeWorkload } from "../api/run/workloads.ts";
+import { diagnosePods } from "../problems/diagnose.ts";
+import { restoreWorkloads } from "./restore.ts";
+import { Starter } from "./starter.ts";
+
+export const composeTool: ReleaseTool = async (context) => {
+  const handle: ProjectHandle = { ...context, project: context.name, diagnose: diagnosePods };
+  const application = composeApplicationOf(handle);
+  const observer = new ProjectObserver(handle);
+  let timeoutSeconds: number | undefined;
+  const begin = async (): Promise<ComposeOperation> => ({
+    handle,
+    observer,
+    timeoutSeconds,
+    before: await takeProjectSnapshot(handle),
+  });
+  return {
+    ...application,
+    async removeWorkload(workload) {
+      await removeWorkload(await begin(), workload as Workload);
+      handle.report(composeServiceOf(workload)!, "Removed");
+    },
+    restore: async (rollout, tasks) => restoreWorkloads({ ...(await begin()), rollout }, tasks),
+    async planSource(source, isResumed) {
+      const { options } = source as ProjectSource;
+      const conversion = projectOf(source as ProjectSource);
+      ({ timeoutSeconds } = options);
+      const state = await readApplicationState(application);
+      const plan = await planRelease(application, state, await declareProject(handle, state, conversion, options));
+      if (plan.changes.length > 0 && !isResumed)
+        warnOfReplacedRelease(handle, state.history.at(-1)?.release, options.source);
+      let starter: Starter | undefined;
+      return {
+        plan,
+        async rollOut(rollout) {
+          const names = [...options.services, ...(options.prepared ?? [])].filter(
+            (name) =>
+              findObject(plan.written, conversion.services.get(name)!.workload) || options.prepared?.includes(name),
+          );
+          await includeInBackups(handle, [
+            ...new Set(names.flatMap((name) => conversion.services.get(name)!.savedPaths)),
+          ]);
+          starter = new Starter({ ...(await begin()), rollout, conversion, options, present: state.present });
+          await starter.startAll();
+        },
+        monitor: () => starter!.monitor(),
+        rollsBack: () => starter?.rollsBack ?? false,
+      };
+    },
+  };
+};

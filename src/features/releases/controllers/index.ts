@@ -1,0 +1,2 @@
+export { releaseController } from "./controller.ts";
+export type { ReleaseDriver, ReleaseOptions, ReleaseTool, Rollout } from "./driver.ts";
