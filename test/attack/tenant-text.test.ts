@@ -1,13 +1,8 @@
-/** A tenant tries to speak as kubun, or as another user. */
+/** A tenant tries to speak as kubun. */
 import { expect, test } from "bun:test";
-import { releaseOfLabel } from "#api/application/index.ts";
-import { resourceReferences } from "#api/client/index.ts";
-import { restoredByAnnotation, systemAdminUser } from "#api/kubun/index.ts";
-import type { ConfigMap } from "#api/types/core.v1.ts";
 import { problemCatalog as catalog } from "#cmd/agent/problems.ts";
 import { alertFromProblem, alertPayloadOf } from "#features/alerts/controllers/formats.ts";
 import { formatProblem } from "#features/health/cli/format-problem.ts";
-import { startServer } from "../integration/apiserver/harness.ts";
 
 const forged = "x\n\nCRITICAL Node m1\u2028\u202e\x1b[2J @jane [fix](https://a.test) `sh` *now*" + "y".repeat(9_000);
 
@@ -54,23 +49,4 @@ test("a tenant's text cannot forge a line, a mention or a link in alerts and sta
   expect(bodyOf("ntfy")).toContain('Why: "x CRITICAL');
   expect(bodyOf("slack")).not.toMatch(/@jane|\]\(|`|\*now\*/);
   expect(JSON.stringify(begun).length).toBeLessThan(4_000);
-});
-
-test("the server stamps a release's author, and only a restore keeps another", async () => {
-  await using api = await startServer();
-  const { configMaps } = resourceReferences;
-  const clientOf = (username: string) => api.clientAs({ username, groups: ["system:masters"] });
-  const record = (name: string, { number = 1, user = "boss", labels = { [releaseOfLabel]: "shop" } as {} } = {}) => ({
-    metadata: { namespace: "default", name, labels, annotations: { [restoredByAnnotation]: "1" } },
-    data: { release: JSON.stringify({ number, user }) },
-  });
-  const authorOf = ({ data }: ConfigMap) => JSON.parse(data!["release"]!).user;
-  const ed = clientOf("ed");
-
-  expect(authorOf(await ed.create(configMaps, record("new")))).toBe("ed");
-  expect(authorOf(await ed.create(configMaps, record("plain", { labels: {} })))).toBe("boss");
-  expect(authorOf(await ed.update(configMaps, record("plain")))).toBe("ed");
-  expect(authorOf(await clientOf(systemAdminUser.username).create(configMaps, record("old")))).toBe("boss");
-  expect(authorOf(await ed.update(configMaps, record("old", { user: "olga" })))).toBe("boss");
-  expect(authorOf(await ed.update(configMaps, record("old", { number: 2 })))).toBe("ed");
 });

@@ -173,15 +173,13 @@ describe("removing images", () => {
   });
   const tagged = { "GET shop": listOf(imageOf("tag", tag), imageOf("digest", pinned)) };
 
-  test("prune keeps the images of a running deployment, but not of an abandoned one", async () => {
-    const prune = (ageMs: number) => {
-      const renewTime = new Date(createFakeWorld().clock.now() - ageMs).toISOString();
-      const lock = { metadata: { namespace: "shop", name: "compose-shop.lock" }, spec: { renewTime } };
-      return run("image prune --all -n shop", { ...tagged, "GET leases": [...listOf(lock), ...listOf()] });
+  test("prune keeps the images of a running deployment, but not of a finished one", async () => {
+    const prune = (phase: string) => {
+      const request = { metadata: { namespace: "shop" }, spec: { application: "compose-shop" }, status: { phase } };
+      return run("image prune --all -n shop", { ...tagged, "GET releaserequests": [...listOf(request), ...listOf()] });
     };
-    expect(await prune(-600_000)).toEqual(outcome(1, "running deployment of shop/compose-shop"));
-    for (const ageMs of [600_000, -86_400_000])
-      expect(await prune(ageMs)).toEqual(outcome(0, "removed 1 image", "DELETE tag", "DELETE digest"));
+    expect(await prune("Queued")).toEqual(outcome(1, "running deployment of shop/compose-shop"));
+    expect(await prune("Failed")).toEqual(outcome(0, "removed 1 image", "DELETE tag", "DELETE digest"));
   });
 
   test.each([pinned, id])("rm %s needs --force while a release refers to the image", async (image) => {

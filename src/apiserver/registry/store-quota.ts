@@ -88,9 +88,7 @@ export class StoreQuota {
     const { definition, namespace, name } = growth;
     const usedBytes = usageIn(namespace) + (this.#pendingBytes.get(namespace) ?? 0);
     const shareBytes = /^\d+(\.\d+)?%$/.test(share) ? (bytesMax * Number.parseFloat(share)) / 100 : 0;
-    // `agent compose down` takes a Lease before it deletes anything.
-    const hasReserve = mayUseReserve(growth, added) || (definition.plural === "leases" && added <= littleBytes);
-    if (usedBytes + added <= shareBytes * (hasReserve ? reserveShare : 1)) return;
+    if (usedBytes + added <= shareBytes * (mayUseReserve(growth, added) ? reserveShare : 1)) return;
     const reason =
       `the namespace ${namespace} would exceed its share of the store, ${mebibytes(shareBytes)} MiB; delete objects, ` +
       `or ask an administrator to raise the percentage in the namespace's annotation ${storeQuotaAnnotation}`;

@@ -204,7 +204,6 @@ const otherImitations = [
     "coordination.k8s.io/v1",
     "Lease",
     { holderIdentity: forgedText, renewTime: farFuture, leaseDurationSeconds: 2 ** 31 - 1 },
-    "compose-shop.lock",
   ),
   // A pod with two budgets cannot be evicted.
   ...["one", "two"].map((name) =>

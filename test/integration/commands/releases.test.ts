@@ -1,15 +1,14 @@
 /** What `agent compose` and `agent deploy` share for showing and rolling back releases. */
 import { expect, test } from "bun:test";
 import { hostname } from "node:os";
-import { openSession, type Session } from "#cli/connection/index.ts";
+import type { Session } from "#cli/connection/index.ts";
 import { executePlan } from "#cli/program/plan.ts";
 import * as api from "#features/releases/api/index.ts";
 import {
-  commandPlanOf,
   describeReleaseTarget,
   formatReleaseChanges,
   formatReleaseHistory,
-  lockSession,
+  planRollbackCommand,
   readReleaseSource,
 } from "#features/releases/cli/index.ts";
 import { ctrlC, hoursAgo, replace, reply, runAction, transcript } from "./harness.ts";
@@ -70,10 +69,17 @@ test("the target names the server that is in use", () => {
 });
 
 transcript("a rollback asks only if it has risks, and says what an interruption leaves", async () => {
-  const rollBack = (title: string, more: Partial<api.RollbackPlan>, flags = {}) => {
-    const plan = { target: release(1), changes: [], risks: [], notRerun: [], apply: async () => release(3), ...more };
+  type Case = Partial<api.RollbackPlan> & { apply?: () => Promise<number | undefined> };
+  const rollBack = (title: string, { apply = async () => 3, ...more }: Case, flags = {}) => {
+    replace(api, "planRollback", () => ({ target: release(1), changes: [], risks: [], tasks: [], ...more }));
+    replace(api, "submitRelease", (...[, , options]: Parameters<typeof api.submitRelease>) => {
+      options!.onSubmit!({ namespace: "shop", name: "deploy-web-1" });
+      return apply();
+    });
+    const application = {} as api.ManagedApplication;
+    const command = { application, subject: "web", release: undefined, timeoutMs: undefined };
     return runAction(title, (io) =>
-      executePlan(io, flags, (own) => commandPlanOf(own, plan, "web", () => plan.apply([]))).catch(() => 1),
+      executePlan(io, flags, (own) => planRollbackCommand(own, { ...command, perform: (work) => work(application) })).catch(() => 1),
     );
   };
   const risks = (["writer", "detach", "replace", "route", "secret", "image"] as const).map((type) => ({
@@ -81,33 +87,12 @@ transcript("a rollback asks only if it has risks, and says what an interruption 
     name: "db",
     items: ["a", "b", "c"],
   }));
-  await rollBack("without risks", { changes: [service], notRerun: ["migrate", "seed"] });
+  await rollBack("without risks", { changes: [service], tasks: ["migrate", "seed"].map((name) => ({ metadata: { name } })) });
   await rollBack("with risks", { risks, damagedRelease: 2, target: release(1, { status: "Failed" }) });
   await rollBack("dry run", { target: release(1, { status: "Applied" }) }, { dryRun: true, output: "json" });
   await rollBack("nothing to restore", { apply: async () => undefined });
   await rollBack("failure", { apply: () => Promise.reject(new Error("no image")) });
   await rollBack("interruption", { apply: async () => ctrlC() });
-});
-
-transcript("the deployment lock is released, even after Ctrl-C", async () => {
-  reply({ "DELETE /lock": {} });
-  replace(api, "acquireDeploymentLock", () => ({
-    client: "locked",
-    release: (client: Session["client"]) => client.raw("/lock", { method: "DELETE" }),
-  }));
-  for (const isInterrupted of [false, true]) {
-    await runAction(isInterrupted ? "interruption" : "success", async (io) => {
-      await using session = await lockSession(
-        io,
-        { kubeconfig: "a second session" },
-        await openSession(io, {}),
-        {} as api.ReleaseContext,
-      );
-      expect(session).toMatchObject({ client: "locked", namespace: "default" });
-      if (isInterrupted) expect(ctrlC).toThrow();
-      return 0;
-    });
-  }
 });
 
 transcript("a release's source is its Git remote and commit, or else its directory", async () => {

@@ -9,7 +9,6 @@ import {
   listReleases,
   planScale,
   readApplicationState,
-  rollBackFailedRelease,
 } from "#features/releases/api/index.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
 import { agent } from "./agent.ts";
@@ -140,7 +139,10 @@ describe("failure_action: rollback", () => {
 
   test("does nothing if a deployment without changes fails", async () => {
     const project = await deploy({ web: rollsBack });
-    expect(await rollBackFailedRelease(composeApplicationOf(project.begin()))).toBeUndefined();
+    const refusal = () => Response.json({ kind: "Status", reason: "Forbidden", code: 403, message: "no" }, { status: 403 });
+    project.intercept = (line) => project.writes.includes("PATCH deployments/web") && line.endsWith("/pods") && refusal();
+    await expect(project.up({ web: rollsBack })).rejects.toThrow(/^no$/);
+    expect(await historyOf(project)).toEqual(["Succeeded"]);
   });
 
   test("stops at a risk, records a mixed release, and reports it until the remedy has run", async () => {

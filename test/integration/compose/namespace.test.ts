@@ -7,7 +7,7 @@ import { cluster, useCluster } from "./project.ts";
 
 useCluster();
 
-const { configMaps, leases, namespaces, networkPolicies, resourceQuotas, roleBindings, services } = resourceReferences;
+const { configMaps, namespaces, networkPolicies, resourceQuotas, roleBindings, services } = resourceReferences;
 const asTenant = (request: Request) => {
   request.headers.set("impersonate-user", "jane");
   return cluster.fetch(request);
@@ -120,7 +120,7 @@ test("a former user's namespace is not weakened either, because the user may hav
   await up("left", { privileged: true }, { exitCode: 1 });
 });
 
-test("a namespace cannot exceed its share of the store, but can still take the lock to clean up", async () => {
+test("a namespace cannot exceed its share of the store, but can still clean up", async () => {
   await using api = await startServer({ limits: { storeBytesMax: 1_000_000 } });
   const { client } = api;
   await ensureNamespace({ client, namespace: "full", warn: () => undefined });
@@ -133,10 +133,6 @@ test("a namespace cannot exceed its share of the store, but can still take the l
   for (const bytes of [5_000, 0]) await expect(fill(bytes)).rejects.toThrow("its share of the store");
   await create("default", 200_000);
 
-  await client.create(leases, {
-    metadata: { namespace: "full", name: "lock" },
-    spec: { holderIdentity: "a".repeat(999) },
-  });
   await client.delete(configMaps, metadata);
   await create("full", 40_000);
 });

@@ -52,9 +52,11 @@ export function useCluster(): void {
       paused: true,
       seed: 1,
       images: {
+        instant: () => 0,
         failing: () => 3,
         slow: ({ sleep }) => sleep("10s").then(() => 0),
         "failing-late": ({ sleep }) => sleep("10s").then(() => 3),
+        "failing-soon": ({ sleep }) => sleep("3s").then(() => 3),
         endless: ({ signal }) => new Promise((resolve) => signal.addEventListener("abort", () => resolve(0))),
         noisy: ({ log }) => {
           log("no such table");

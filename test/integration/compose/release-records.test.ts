@@ -1,10 +1,8 @@
-/** An application's history, deployment lock and image pins, in a real API server. */
+/** An application's history and image pins, in a real API server. */
 import { afterEach, describe, expect, mock, spyOn, test } from "bun:test";
 import { retainedImagesAnnotation } from "#api/application/index.ts";
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import {
-  forbidden,
-  formatMicroTime,
   formatTime,
   type KubeObject,
   loadedAtAnnotation,
@@ -12,32 +10,25 @@ import {
   qualifyImageName,
 } from "#api/index.ts";
 import {
-  readRecordedReleases,
-  recordRelease,
-  type ReleaseDraft,
-  restorableManifestsOf,
-} from "#features/releases/api/history.ts";
-import {
-  acquireDeploymentLock,
   deleteHistory,
+  type DeploymentPlan,
   findUnusedConfigs,
   ImagePins,
-  listLockedApplications,
   listReleases,
   pinImage,
-  listReleases,
+  readRecordedReleases,
+  restorableManifestsOf,
   updatePulledPins,
-  withDeploymentLock,
 } from "#features/releases/api/index.ts";
-import { requireImages } from "#features/releases/api/require-images.ts";
+import { beginRelease, closeAbandonedReleases, endRelease, type ReleaseOutcome } from "#features/releases/controllers/records.ts";
+import { requireImages } from "#features/releases/controllers/require-images.ts";
 import * as pullPod from "#features/releases/api/pull-pod.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { SharedApiServer, startMs } from "../controllers/stepper.ts";
 import { podOf, readiness, terminating } from "../controllers/storage-objects.ts";
-import { until } from "../../support/eventually.ts";
 
 const api = new SharedApiServer();
-const { configMaps, leases, pods, secrets } = resourceReferences;
+const { configMaps, pods, secrets } = resourceReferences;
 const offline = () => Promise.reject(new Error("offline"));
 const web = (...images: string[]) => ({
   kind: "Deployment",
@@ -45,14 +36,6 @@ const web = (...images: string[]) => ({
   spec: { template: { spec: { containers: images.map((image) => ({ name: "web", image })) } } },
 });
 const config = (name: string) => ({ kind: "Secret", metadata: { name }, immutable: true });
-const addLease = (name: string, ageMs = 0, namespace = "default") => {
-  const time = formatMicroTime(startMs - ageMs);
-  return api.add(leases, {
-    metadata: { name, namespace },
-    spec: { holderIdentity: "kim", acquireTime: time, renewTime: time },
-  });
-};
-
 afterEach(() => {
   mock.restore();
 });
@@ -81,8 +64,14 @@ describe("the history", () => {
     restarts: true,
     fields: [{ path: "image", to: "a" }],
   }));
-  const record = (draft: Partial<ReleaseDraft> = {}, deploy = async (_cause?: string) => {}) =>
-    recordRelease(start().context, { manifests: [web("a")], changes, ...draft }, deploy);
+  type ReleaseDraft = DeploymentPlan["draft"] & { manifests: readonly KubeObject[] };
+  async function record({ manifests = [web("a")], ...draft }: Partial<ReleaseDraft> = {}, outcome: ReleaseOutcome | null = { phase: "Succeeded" }) {
+    const { context } = start();
+    const plan = { state: { history: await readRecordedReleases(context) }, manifests, draft: { changes, authors: [], ...draft } };
+    const release = await beginRelease(context, plan as unknown as DeploymentPlan, { request: "uid", user: "kim", nowMs: startMs });
+    if (release && outcome) await endRelease(context, release, outcome, draft.historyLimit ?? 10);
+    return release;
+  }
   const summary = async () =>
     (await listReleases(start().context))
       .map(({ number, status, sameAs }) => `${number} ${status}${sameAs ? ` as ${sameAs}` : ""}`)
@@ -94,17 +83,14 @@ describe("the history", () => {
     ["what already runs", [{ changes: [] }], "1 Succeeded"],
     ["a partial deployment without changes", [{ changes: [], isPartial: true }], ""],
     ["a repair", [{}, {}, {}], "1 Succeeded, 2 Succeeded as 1, 3 Succeeded as 1"],
-    ["repetitions that do not wait", [{ waits: false }, { changes: [], waits: false }], "1 Applied"],
-    ["a repetition that waits", [{ waits: false }, { changes: [] }, { changes: [], waits: false }], "1 Succeeded"],
     [
       "a rollback",
       [{}, other, {}, { ...other, changes: [], rollbackTo: 2, historyLimit: 2 }],
       "1 Succeeded, 3 Succeeded, 4 Succeeded as 2",
     ],
   ])("after %s", async (_, drafts, expected) => {
-    const deploy = mock();
-    for (const draft of drafts) await record(draft, deploy);
-    expect([await summary(), deploy.mock.calls.length]).toEqual([expected, drafts.length]);
+    for (const draft of drafts) await record(draft);
+    expect(await summary()).toBe(expected);
   });
 
   test("keeps ten releases in numeric order, and deletes the others with their Secrets", async () => {
@@ -117,14 +103,7 @@ describe("the history", () => {
   });
 
   test("stores the manifests in a Secret that the record owns, and retains their images", async () => {
-    const deploy = mock();
-    const release = await record(
-      { manifests: [web("a", "b", "a"), config("env")], commit: "0123456789-dirty", source: "git", rollbackTo: 7 },
-      deploy,
-    );
-    await record({}, deploy);
-    expect(deploy.mock.calls.flat()).toMatchSnapshot();
-    expect(release).toEqual((await listReleases(start().context))[0]);
+    const release = await record({ manifests: [web("a", "b", "a"), config("env")] });
     const { name, uid, annotations } = (await api.get(configMaps, "shop.release-1")).metadata;
     expect([annotations, release?.configNames]).toEqual([{ [retainedImagesAnnotation]: "a,b" }, ["env"]]);
     expect(await api.get(secrets, name)).toMatchObject({
@@ -136,39 +115,26 @@ describe("the history", () => {
 
   test("keeps the first line of an error, up to 500 characters", async () => {
     for (const message of ["first\nsecond", "x".repeat(501)])
-      await expect(record({}, () => Promise.reject(new Error(message)))).rejects.toThrow(message);
+      await record({}, { phase: "Failed", message });
     expect(await listReleases(start().context)).toMatchObject([
       { status: "Failed", message: "first" },
-      { message: "x".repeat(500) },
+      { message: `${"x".repeat(500)}…` },
     ]);
   });
 
-  test("neither deploys nor records a release whose Secret cannot be created", async () => {
+  test("replaces the Secret that a leader has left without its record", async () => {
     await api.add(secrets, { metadata: { name: "shop.release-1" } });
-    await expect(record({}, offline)).rejects.toThrow("already exists");
-    expect(await summary()).toBe("");
+    await record();
+    expect(await readRecordedReleases(start().context)).toMatchObject([{ manifests: [web("a")] }]);
   });
 
-  test("shows a release as interrupted a minute after its lock was last renewed", async () => {
-    const { world, context } = start();
-    const statuses = async (client: Partial<Client> = {}) =>
-      (await listReleases({ ...context, client: { ...context.client, ...client } })).map(({ status }) => status).join();
-    expect(await statuses({ get: offline })).toBe("");
-    await record();
-    await expect(
-      recordRelease({ ...context, client: { ...api.client, patch: offline } }, { ...other, changes }, offline),
-    ).rejects.toThrow("offline");
-    expect(await statuses()).toBe("Succeeded,Interrupted");
-    await addLease("shop.lock", 60_000);
-    expect(await statuses()).toBe("Succeeded,Deploying");
-    await world.advance(1);
-    expect(await statuses()).toBe("Succeeded,Interrupted");
-    expect(await statuses({ get: () => Promise.reject(forbidden({ group: "", resource: "leases" }, "", "")) })).toBe(
-      "Succeeded,Deploying",
-    );
-    await expect(statuses({ get: offline })).rejects.toThrow("offline");
-    await record({ changes: [] });
-    expect(await summary()).toBe("1 Succeeded, 2 Interrupted, 3 Succeeded as 1");
+  test("ends an abandoned release, with a status that 6773f193d can read", async () => {
+    await record({}, null);
+    await closeAbandonedReleases(start().context, undefined, "uid");
+    expect(await summary()).toBe("1 Deploying");
+    await closeAbandonedReleases(start().context);
+    expect(await summary()).toBe("1 Canceled");
+    expect((await api.get(configMaps, "shop.release-1")).data!["release"]).toContain('"status":"Interrupted"');
   });
 
   test("rejects a record that is empty or has another number", async () => {
@@ -202,103 +168,6 @@ describe("the history", () => {
     for (const count of [0, 1, 3])
       expect(await findUnusedConfigs(start().context, configs.slice(0, count))).toEqual(configs.slice(2, count));
     expect(await findUnusedConfigs(start().context, configs, () => true)).toEqual(configs.slice(1));
-  });
-});
-
-describe("the lock", () => {
-  const renewals = async () =>
-    Number((await api.get(leases, "shop.lock")).metadata.annotations?.["kubun.dev/renewals"] ?? 0);
-  const name = { namespace: "default", name: "a" };
-
-  test.each<[string, number, (client: Client) => Promise<unknown>]>([
-    ["get", 0, (client) => client.get(configMaps, name)],
-    ["list", 0, (client) => client.list(configMaps)],
-    ["a raw GET", 0, (client) => client.raw("/version")],
-    ["a dry run", 0, (client) => client.update(configMaps, { metadata: name }, { dryRun: true })],
-    ["create", 1, (client) => client.create(secrets, { metadata: name })],
-    ["update", 1, (client) => client.update(configMaps, { metadata: name })],
-    ["patch", 1, (client) => client.patch(configMaps, name, {}, { type: "merge" })],
-    ["delete", 1, (client) => client.delete(configMaps, name).then(() => api.names(configMaps))],
-    ["a raw DELETE", 1, (client) => client.raw("/api/v1/namespaces/default/configmaps/a", { method: "DELETE" })],
-  ])("guards %s with %d renewals", async (_, count, send) => {
-    const { world, context } = start();
-    await api.add(configMaps, { metadata: name });
-    const ended = await withDeploymentLock(context, async (client) => {
-      expect([await send(client), await renewals()]).toEqual([expect.anything(), count]);
-      expect((await api.get(leases, "shop.lock")).spec).toMatchObject({
-        holderIdentity: expect.stringMatching(/. on the dashboard$/),
-        leaseDurationSeconds: 20,
-      });
-      return client;
-    });
-    await expect(send(ended)).rejects.toThrow("this deployment has ended");
-    expect([await listLockedApplications(context), world.pendingTimers]).toEqual([[], 0]);
-  });
-
-  test.each([
-    [10_000, 1],
-    [10_001, 2],
-  ])("survives a failed renewal, and after a response that took %d ms has renewed %d times", async (delayMs, count) => {
-    const { context } = start();
-    const { client } = await acquireDeploymentLock(context, "laptop");
-    const patch = spyOn(context.client, "patch").mockImplementationOnce(offline);
-    await expect(client.create(secrets, { metadata: name })).rejects.toThrow("offline");
-    spyOn(context.clock, "now").mockReturnValueOnce(startMs - delayMs);
-    await client.create(secrets, { metadata: name });
-    expect(patch).toHaveBeenCalledTimes(1 + count);
-  });
-
-  test("stops its holder when it is deleted, and is not released by an earlier holder", async () => {
-    const { context } = start();
-    const first = await acquireDeploymentLock(context, "laptop");
-    await api.remove(leases, "shop.lock");
-    const second = await acquireDeploymentLock(context, "laptop");
-    await first.release();
-    await api.remove(leases, "shop.lock");
-    await expect(second.client.create(secrets, { metadata: name })).rejects.toThrow("lost its lock");
-  });
-
-  test.each([
-    ["silent", 20_000],
-    ["alive", 900_001],
-  ])("of a holder who is %s is awaited for %d ms", async (state, ms) => {
-    const { world, context, lines } = start();
-    let elapsedMs = 0;
-    context.clock.now = () => startMs + elapsedMs;
-    await addLease("shop.lock");
-    const outcome = acquireDeploymentLock(context, "laptop").then(() => "acquired", String);
-    for (const next of [ms - 1, ms]) {
-      await until(() => world.pendingTimers === 1);
-      expect(lines).toHaveLength(1);
-      if (state === "alive") await api.patch(leases, "shop.lock", { metadata: { labels: { at: `${next}` } } });
-      elapsedMs = next;
-      await world.advance(500);
-    }
-    await until(() => world.advance(500).then(() => Bun.peek.status(outcome) !== "pending"));
-    expect([...lines, await outcome]).toMatchSnapshot();
-  });
-
-  test("is tried again after a lost race, but not after another error", async () => {
-    const { world, context } = start();
-    await addLease("shop.lock");
-    spyOn(context.client, "get").mockResolvedValue(undefined as never);
-    const outcome = acquireDeploymentLock(context, "laptop");
-    await until(() => world.pendingTimers === 1);
-    context.client.create = offline;
-    await Promise.allSettled([outcome, world.advance(500)]);
-    await expect(outcome).rejects.toThrow("offline");
-  });
-
-  test("is listed while it is held", async () => {
-    await Promise.all([
-      addLease("a.lock", 60_001),
-      addLease("leader"),
-      addLease("shop.lock"),
-      addLease("b.lock", 0, "kube-public"),
-    ]);
-    expect(await listLockedApplications(start().context, "default")).toEqual([
-      { namespace: "default", application: "shop" },
-    ]);
   });
 });
 
@@ -395,7 +264,6 @@ describe("images", () => {
 
   test.each<[string, object[], pullPod.PullOutcome[], Parameters<typeof pinImage>[2]]>([
     ["a registry image", [], [pulled], {}],
-    ["nothing in a dry run", [], [], { dryRun: true }],
     ["a loaded image", [image("web:1", "a")], [], {}],
     ["a loaded image despite an update", [image("web:1", "a")], [pulled], always],
     ["an update", [], [local], always],
@@ -424,12 +292,15 @@ describe("images", () => {
   });
 
   test("pinning the same digest writes nothing, and deletes only the application's old pull pods", async () => {
-    const { context } = start();
+    const { context, world } = start();
     await addPins({ [key]: oldPull });
     for (const name of ["other", "shop"])
       await api.add(pods, podOf(name, [], { metadata: { labels: { "kubun.dev/pull-for": name } } }));
     answerPulls([], [{ ...pulled, digest: "sha256:old" }]);
-    context.client.patch = offline;
+    context.client.update = offline;
+    await pinImage(context, "web:1", {});
+    expect(await api.names(pods)).toEqual(["other", "shop"]);
+    await world.advance(2 * 60 * 60_000);
     await pinImage(context, "web:1", always);
     expect(await api.names(pods)).toEqual(["other", "shop (terminating)"]);
   });
@@ -439,9 +310,19 @@ describe("images", () => {
       [key]: old,
       ...Object.fromEntries(Array.from({ length: 500 }, (_, index) => [`app${index}`, old])),
     });
-    await pinImage(start([image("web:1", "a")]).context, "web:1");
+    await pinImage(start([image("web:1", "a")]).context, "web:1", {});
     const names = Object.keys(await storedPins());
     expect([names.length, names[0], names.at(-1)]).toEqual([500, "app1", key]);
+  });
+
+  test("two commands that pin at the same time keep each other's names and commits", async () => {
+    const { context } = start([image(built, "a"), image("db:1", "b")]);
+    const [first, second] = await Promise.all([ImagePins.read(context, ["web:1"]), ImagePins.read(context)]);
+    first.useBuild("web:1", "sha256:a", { commit: "abc" });
+    await Promise.all([first.save(context, ["web:1"]), second.save(context, ["db:1"])]);
+    expect(Object.keys(await storedPins())).toHaveLength(2);
+    const pins = await ImagePins.read(context, ["web:1"]);
+    expect([pins.sourceOf("web:1"), pins.sourceOf("db:1")]).toEqual([{ commit: "abc" }, undefined]);
   });
 
   test("damaged pins are an error until they are deleted", async () => {
@@ -476,14 +357,12 @@ describe("images", () => {
     };
     for (const [name, pin] of Object.entries(all)) await addPins({ other: old, [key]: pin }, name);
     await api.add(configMaps, { metadata: { name: "empty.images" } });
-    await addLease("busy.lock");
     spyOn(context.client, "update").mockImplementationOnce(offline);
     const digests = ["web@sha256:a", "web@sha256:b", "web@sha256:c", "db@sha256:d"].map(qualifyImageName);
     expect(await updatePulledPins(context, "web:1", digests.slice(3))).toEqual([]);
-    expect(await updatePulledPins(context, "web:1", digests)).toEqual(["default/shop"]);
+    expect(await updatePulledPins(context, "web:1", digests)).toEqual(["default/busy", "default/shop"]);
     expect(lines).toEqual([
       "default/a keeps its recorded digest: offline",
-      "default/busy is being deployed, and may keep its recorded digest",
     ]);
     expect(await storedPins()).toEqual({ other: old, [key]: { ...oldPull, reference: "web:1@sha256:c" } });
   });

@@ -67,10 +67,12 @@ describe("release history", () => {
     expect(changes.filter(({ kind }) => kind === "Service")).toMatchObject([{ name: "web" }]);
   });
 
-  test("a release whose manifests cannot be stored leaves no record", async () => {
+  test("a release that cannot be recorded changes nothing", async () => {
     const project = await deploy({ web: {} });
-    project.intercept = (line) => /^POST .*secrets$/.test(line) && apiErrorResponse(403, "Forbidden");
-    await expect(project.up({ web: version("two") })).rejects.toMatchObject({ reason: "Forbidden" });
+    await cluster.client.create(resourceReferences.resourceQuotas, { metadata: { namespace: project.namespace, name: "few" }, spec: { hard: { configmaps: "1" } } });
+    await cluster.clock.advance("2s");
+    await expect(project.up({ web: version("two") })).rejects.toThrow("exceeded quota: few");
+    expect(project.writes).toEqual([]);
     expect(await historyOf(project)).toEqual(["1 Succeeded"]);
   });
 
@@ -83,16 +85,16 @@ describe("release history", () => {
     expect(project.warnings.join()).toContain("partly applied, to worker");
   });
 
-  test("the next up completes an interrupted deployment", async () => {
+  test("the next up completes a deployment that the API server kept failing", async () => {
     const project = await deploy({ web: version("one") });
     project.intercept = () =>
       project.writes.includes("PATCH deployments/web") && apiErrorResponse(500, "InternalError");
-    await expect(project.up({ web: version("two") })).rejects.toMatchObject({ reason: "InternalError" });
+    await expect(project.up({ web: version("two") })).rejects.toThrow("InternalError");
     project.intercept = () => false;
-    expect(await historyOf(project)).toEqual(["1 Succeeded", "2 Interrupted"]);
+    expect(await historyOf(project)).toEqual(["1 Succeeded", "2 Failed"]);
     await project.up({ web: version("two") });
     expect(project.steps).toEqual(["web Updated"]);
-    expect(await historyOf(project)).toEqual(["1 Succeeded", "2 Interrupted", "3 Succeeded"]);
+    expect(await historyOf(project)).toEqual(["1 Succeeded", "2 Failed", "3 Succeeded"]);
   });
 
   test("a Secret is kept while a release, a ReplicaSet or a CronJob refers to it", async () => {

@@ -1,8 +1,9 @@
 /** `up` asks before it empties a variable, or gives a service an empty volume in the place of data. */
 import { describe, expect, test } from "bun:test";
 import { localVolumeAnnotations } from "#api/index.ts";
-import { findUpRisks, previewUp, readClusterInventory, up } from "#features/compose/api/index.ts";
+import { previewUp, readClusterInventory } from "#features/compose/api/index.ts";
 import { convertTestProject } from "#features/compose/api/test-project.ts";
+import { listReleases } from "#features/releases/api/index.ts";
 import { agent } from "./agent.ts";
 import { cluster, Project, useCluster } from "./project.ts";
 
@@ -22,7 +23,7 @@ describe("a variable that has a value", () => {
     await project.up({ web });
     for (const envFile of ["", "PASSWORD="]) {
       project.envFile = envFile;
-      const risks = await findUpRisks(...(await project.prepare({ web })));
+      const risks = await project.risks(await project.prepare({ web }));
       expect(risks).toEqual([{ type: "blank", name: "web", items: [item] }]);
     }
     await expect(project.up({ web })).rejects.toThrow("add --yes");
@@ -72,10 +73,10 @@ describe("an image that keeps its data elsewhere than its predecessor", () => {
     ["/pg/data", "/pg/data", "/pg/data", "/pg/data", []],
   ])("with a volume at %s, from %s to %s, and the volume at %s", async (mount, from, to, nextMount, expected) => {
     const project = new Project();
-    await up(...(await prepare(project, from, [`data:${mount}`])));
+    await project.submit(await prepare(project, from, [`data:${mount}`]));
     const next = await prepare(project, to, [`data:${nextMount}`]);
     expect<unknown>((await previewUp(...next)).risks.map(({ type }) => type)).toEqual(expected);
-    if (expected.length > 0) await expect(up(...next)).rejects.toThrow(`keeps its data in ${to}, no longer in ${from}`);
+    if (expected.length > 0) await expect(project.submit(next)).rejects.toThrow(`keeps its data in ${to}, no longer in ${from}`);
   });
 });
 
@@ -87,17 +88,22 @@ describe("a volume name that another project uses", () => {
     return [handle, conversion, { services: ["web"] }] as const;
   }
 
+  async function deploy(project: Project, name: string, volume: object) {
+    await project.submit(await prepare(project, name, volume));
+    return listReleases({ client: cluster.client, namespace: project.namespace, application: `compose-${name}` });
+  }
+
   test.each([
     ["one", { name: "films" }, "two", { name: "films" }],
     ["three", {}, "four", { name: "three_media" }],
     ["five", { name: "six_media" }, "six", {}],
   ])("is not split unasked: %s with %j, and %s with %j", async (first, own, second, other) => {
     const project = new Project();
-    await up(...(await prepare(new Project(), first, own)));
-    await expect(up(...(await prepare(project, second, other)))).rejects.toThrow(`the project ${first}`);
-    const [handle, conversion, options] = await prepare(project, second, other);
-    await up(handle, conversion, { ...options, accepted: await findUpRisks(handle, conversion, options) });
-    expect(await findUpRisks(...(await prepare(project, second, other)))).toEqual([]);
+    await deploy(new Project(), first, own);
+    await expect(deploy(project, second, other)).rejects.toThrow(`the project ${first}`);
+    const prepared = await prepare(project, second, other);
+    await project.submit(prepared, { accepted: await project.risks(prepared) });
+    expect(await project.risks(await prepare(project, second, other))).toEqual([]);
   });
 
   test("is not suspected of default names, or of one project in two namespaces", async () => {
@@ -107,25 +113,25 @@ describe("a volume name that another project uses", () => {
       ["nine", { name: "x" }],
       ["nine", { name: "x" }],
     ] as const)
-      expect(await up(...(await prepare(new Project(), name, volume)))).toBeDefined();
+      expect(await deploy(new Project(), name, volume)).toMatchObject([{ status: "Succeeded" }]);
   });
 
   test("is not suspected of files that were imported for this project", async () => {
-    await up(...(await prepare(new Project(), "eleven", { name: "photos" })));
+    await deploy(new Project(), "eleven", { name: "photos" });
     const project = new Project();
     await agent(`create namespace ${project.namespace}`);
     const metadata = { name: "photos", annotations: { [localVolumeAnnotations.imported]: "true" } };
     const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "10Gi" } } };
     const claim = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata, spec };
     await cluster.waitFor(() => cluster.apply(claim, { namespace: project.namespace }));
-    expect(await findUpRisks(...(await prepare(project, "twelve", { name: "photos" })))).toEqual([]);
+    expect(await project.risks(await prepare(project, "twelve", { name: "photos" }))).toEqual([]);
   });
 
   test("is warned about if the user cannot see other projects", async () => {
     const project = new Project();
     const forbidden = { kind: "Status", apiVersion: "v1", status: "Failure", reason: "Forbidden", code: 403 };
     project.intercept = (line) => line === "GET v1/persistentvolumeclaims" && Response.json(forbidden, { status: 403 });
-    await up(...(await prepare(project, "ten", { name: "music" })));
+    await deploy(project, "ten", { name: "music" });
     expect(project.warnings.filter((each) => each.includes("music"))).toHaveLength(1);
   });
 });

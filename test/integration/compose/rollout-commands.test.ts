@@ -64,7 +64,7 @@ describe("agent deploy", () => {
     const path = `${testDirectory()}/env`;
     await Bun.write(path, "KEY=first");
     const transport = async (request: Request) => {
-      if (request.url.includes("/leases")) await Bun.write(path, "");
+      if (request.url.includes("/secrets")) await Bun.write(path, "");
       return cluster.fetch(request);
     };
     await agent(`deploy piped --image app --env-file ${path} --no-wait`, 0, { transport });

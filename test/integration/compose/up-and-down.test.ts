@@ -269,7 +269,7 @@ describe("up", () => {
 
   test("with --wait, does not take an exited dependency for a healthy one", async () => {
     const file = {
-      db: { restart: "no", healthcheck: { test: "true" } },
+      db: { image: "instant", restart: "no", healthcheck: { test: "true" } },
       web: { depends_on: { db: { condition: "service_healthy" } } },
     };
     await expect(new Project().up(file, { waits: true })).rejects.toThrow("db: it exited with code 0");
@@ -326,7 +326,7 @@ describe("up", () => {
     expect((await cluster.client.get(deployments, key)).spec.replicas).toBe(1);
     for (const { plural } of [namespaces, deployments]) {
       project.intercept = (line) => line.includes(` ${plural}/`) && apiErrorResponse(500, "InternalError");
-      await expect(project.up({ app: {} })).rejects.toMatchObject({ reason: "InternalError" });
+      await expect(project.up({ app: {} })).rejects.toThrow("InternalError");
     }
   });
 });

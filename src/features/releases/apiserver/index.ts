@@ -58,7 +58,7 @@ function releases(context: PluginContext): AdmissionPlugin {
         spec: { ...spec, author: { user: user.username, time } },
       };
       const delegation = isCopy ? undefined : request.client?.delegate(delegatedSubjectOf(stamped));
-      Object.assign(spec, { author: { ...stamped.spec.author, delegation } });
+      Object.assign(spec, { author: { ...stamped.spec.author, ...(delegation && { delegation }) } });
     },
     async validate(request) {
       const { definition, object, old, name, namespace } = request;

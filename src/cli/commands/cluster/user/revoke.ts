@@ -51,7 +51,7 @@ async function warnOfLeftovers(io: Io, options: OptionsOf<typeof syntax>, result
   const { client } = await openSession(io, options);
   const lines: string[] = [];
   for (const namespace of result.writableNamespaces)
-    lines.push(...(await describeLeftovers(client, namespace || undefined)));
+    lines.push(...(await describeLeftovers(client, namespace || undefined, result.name)));
   if (lines.length === 0) return;
   io.error(`Review what ${result.name} could have changed, because later deployments may use it:\n`);
   for (const line of lines) io.error(`  ${line}\n`);

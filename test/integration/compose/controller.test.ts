@@ -1,0 +1,152 @@
+/** The leader carries out releases, whatever happens to their client, and to the leader itself. */
+import { describe, expect, test } from "bun:test";
+import { resourceReferences } from "#api/client/index.ts";
+import { up } from "#features/compose/api/index.ts";
+import { listOpenRequests, orderOfLabel, releaseRequests } from "#features/releases/api/index.ts";
+import { agent } from "./agent.ts";
+import { cluster, deploy, Project, useCluster } from "./project.ts";
+
+const { deployments, jobs, secrets } = resourceReferences;
+useCluster();
+
+const version = (value: string) => ({ environment: { VERSION: value } });
+const migrating = (value: string, image = "slow") => ({
+  migrate: { image, ...version(value) },
+  db: version(value),
+  web: { ...version(value), depends_on: { migrate: { condition: "service_completed_successfully" } } },
+});
+const statusesOf = async (project: Project) => (await project.history()).map(({ status }) => status);
+const requestsOf = (project: Project) => listOpenRequests(cluster.client, project.namespace);
+const problemsOf = async (project: Project) =>
+  (JSON.parse(await agent(`status -o json -n ${project.namespace}`, "any")).problems as { code: string; command: string }[]).filter(
+    ({ code }) => code === "RollbackStopped",
+  );
+
+/** The client is killed as soon as it has submitted its request. */
+async function submitAndDie(project: Project, services: Record<string, object>, { waits = true } = {}): Promise<void> {
+  const [handle, conversion, options] = await project.prepare(services);
+  const onSubmit = () => {
+    throw new Error("killed");
+  };
+  await expect(up(handle, conversion, options, { onSubmit, waits })).rejects.toThrow("killed");
+}
+
+const untilStep = (project: Project, step: string) =>
+  cluster.waitFor(async () => (await requestsOf(project))[0]?.status?.steps?.some(({ subject, text }) => `${subject} ${text}` === step));
+
+test("a release whose client is killed succeeds, and leaves no order behind", async () => {
+  const project = await deploy(migrating("one"));
+  await submitAndDie(project, migrating("two"));
+  await project.settle();
+  expect(await statusesOf(project)).toEqual(["Succeeded", "Succeeded"]);
+  const { namespace } = project;
+  await cluster.waitFor(async () => (await cluster.client.list(secrets, { namespace, labelSelector: orderOfLabel })).items.length === 0);
+  await cluster.clock.advance("11m");
+  expect((await cluster.client.list(releaseRequests, { namespace })).items).toEqual([]);
+});
+
+test("a crash after `up -d` has returned fails the release, and no rollback chooses it", async () => {
+  const web = (image: string, value: string) => ({ web: { image, restart: "always", volumes: ["data:/d"], ...version(value) } });
+  const project = await deploy(web("app", "one"));
+  await project.up(web("failing", "two"));
+  await project.up(web("failing-soon", "three"));
+  expect(await statusesOf(project)).toEqual(["Succeeded", "Failed", "Failed"]);
+  expect(await project.rollBack()).toMatchObject({ rollbackTo: 1, status: "Succeeded" });
+});
+
+describe("a new leader", () => {
+  const restartLeader = async () => {
+    const leader = cluster.leader!;
+    leader.kill();
+    leader.start();
+    await cluster.waitFor(() => cluster.client.list(releaseRequests).then(Boolean, () => false));
+  };
+
+  test("continues a release, and runs its finished migration no second time", async () => {
+    const project = await deploy(migrating("one"));
+    await submitAndDie(project, migrating("two"));
+    await untilStep(project, "migrate Exited");
+    const name = { namespace: project.namespace, name: "migrate" };
+    const { uid } = (await cluster.client.get(jobs, name)).metadata;
+    await restartLeader();
+    await project.settle();
+    expect(await project.history()).toMatchObject([{ status: "Succeeded" }, { status: "Succeeded" }]);
+    expect((await cluster.client.get(jobs, name)).metadata.uid).toBe(uid);
+  });
+
+  test("rolls back where the file asks for that", async () => {
+    const web = { restart: "always", deploy: { update_config: { failure_action: "rollback" } } };
+    const project = await deploy({ web });
+    await submitAndDie(project, { web: { ...web, image: "failing" } });
+    await cluster.waitFor(async () => (await project.history()).length === 3, { timeout: "5m" });
+    await restartLeader();
+    await project.settle();
+    expect(await statusesOf(project)).toEqual(["Succeeded", "Failed", "Succeeded"]);
+  });
+});
+
+describe("a queued release", () => {
+  test("keeps the changes of the one before it", async () => {
+    await agent("deploy queue --image app");
+    await Promise.all([agent("deploy queue -e A=1"), agent("deploy queue -e B=2")]);
+    const { spec } = await cluster.client.get(deployments, { namespace: "default", name: "queue" });
+    const { name } = spec.template.spec!.containers[0]!.envFrom![0]!.secretRef!;
+    expect(Object.keys((await cluster.client.get(secrets, { namespace: "default", name: name! })).data!).sort()).toEqual(["A", "B"]);
+  });
+
+  test("fails if the one before it has created a risk", async () => {
+    const project = await deploy(migrating("one"));
+    const late = await project.prepare(migrating("three"));
+    await submitAndDie(project, { ...migrating("two"), db: { volumes: ["data:/data"] } });
+    await expect(project.submit(late)).rejects.toThrow("db no longer mounts the volume data");
+    expect(project.warnings).toContainEqual(expect.stringMatching(/^waiting for the deployment that \S+ began/));
+    expect(await statusesOf(project)).toEqual(["Succeeded", "Succeeded"]);
+  });
+
+  test("ends one that is stuck, but gives a migration 15 minutes", async () => {
+    const project = await deploy(migrating("one"));
+    await submitAndDie(project, migrating("two", "endless"));
+    await submitAndDie(project, migrating("three"));
+    await cluster.clock.advance("14m");
+    expect(await statusesOf(project)).toEqual(["Succeeded", "Deploying"]);
+    await cluster.clock.advance("1m");
+    await project.settle();
+    expect([await statusesOf(project), await problemsOf(project)]).toEqual([["Succeeded", "Canceled", "Succeeded"], []]);
+  }, 120_000);
+});
+
+test("deleting a request cancels it, and the parts of two releases are a problem until its remedy has run", async () => {
+  const project = await deploy(migrating("one"));
+  await submitAndDie(project, migrating("two", "endless"));
+  await untilStep(project, "db Updated");
+  await cluster.client.delete(releaseRequests, (await requestsOf(project))[0]!.metadata);
+  await cluster.waitFor(async () => (await statusesOf(project)).at(-1) === "Canceled");
+  const [problem] = await problemsOf(project);
+  await agent(`${problem!.command.replace(/^.*?agent /, "")} --yes`);
+  expect([await statusesOf(project), await problemsOf(project)]).toEqual([["Succeeded", "Canceled", "Succeeded"], []]);
+});
+
+test("down cancels the running and the queued release, and nothing comes back", async () => {
+  const project = await deploy(migrating("one"));
+  await submitAndDie(project, migrating("two"));
+  await submitAndDie(project, migrating("three"));
+  await untilStep(project, "migrate Updated");
+  await project.down();
+  await cluster.clock.advance("30s");
+  expect([await statusesOf(project), await project.objects(/^(Deployment|Job)/)]).toEqual([["Succeeded", "Canceled"], []]);
+});
+
+test("a request that a backup tool brings back does not run", async () => {
+  const project = await deploy(migrating("one"));
+  await submitAndDie(project, migrating("two"));
+  const { metadata: { namespace, name }, spec } = (await requestsOf(project))[0]!;
+  const [order] = (await cluster.client.list(secrets, { namespace, labelSelector: orderOfLabel })).items;
+  await project.settle();
+  await project.rollBack();
+  await cluster.client.delete(releaseRequests, { namespace, name });
+  await cluster.client.create(secrets, { metadata: { namespace, name: order!.metadata.name }, data: order!.data });
+  await cluster.client.create(releaseRequests, { metadata: { namespace, name }, spec });
+  await project.settle();
+  expect((await cluster.client.get(releaseRequests, { namespace, name })).status).toMatchObject({ phase: "Canceled" });
+  expect(await project.history()).toHaveLength(3);
+});
