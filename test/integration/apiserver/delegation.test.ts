@@ -5,6 +5,7 @@ import { delegationHeader } from "#api/kubun/index.ts";
 import type { CertificateUser } from "#apiserver/types.ts";
 import { delegatedSubjectOf, type ReleaseRequest, releaseRequests } from "#features/releases/api/index.ts";
 import { eventually } from "../../support/eventually.ts";
+import { establishCrd } from "./establish.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
 const { serviceAccounts, roleBindings } = resourceReferences;
@@ -25,9 +26,10 @@ test("is bound to its request and its certificate, and only a permitted caller c
   const revoked = new Set<string>();
   const userCertificates = { rejects: ({ digest }: { digest: string }) => revoked.has(digest), noteUse() {}, reviewUse: () => "valid" as const };
   await using api = await startServer({ userCertificates });
+  await establishCrd(api, "releaserequests.kubun.dev");
   const certificate = { id: "id", digest: "digest", pem: "", notAfterMs: Number.MAX_SAFE_INTEGER, isTrusted: () => true };
   const kim: CertificateUser = { username: "kim", groups: ["system:masters"], certificate };
-  const request = await eventually("the kind is served", () => api.clientAs(kim).create(releaseRequests, draft));
+  const request = await api.clientAs(kim).create(releaseRequests, draft);
   expect(await whoAmI(api, headerOf(request))).toBe("kim");
   expect(await whoAmI(api, headerOf(request), { username: "ed", groups: [] })).toBe(403);
   for (const other of [headerOf({ ...request, spec: { ...request.spec, digest: "1" } }), "a.b.c", ""])
@@ -38,6 +40,7 @@ test("is bound to its request and its certificate, and only a permitted caller c
 
 test("ends with its ServiceAccount, and does not reveal the token", async () => {
   await using api = await startServer();
+  await establishCrd(api, "releaserequests.kubun.dev");
   const metadata = { namespace: "default", name: "ci" };
   await api.client.create(serviceAccounts, { metadata });
   const roleRef = { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "cluster-admin" };

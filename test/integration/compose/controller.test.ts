@@ -12,8 +12,8 @@ useCluster();
 const version = (value: string) => ({ environment: { VERSION: value } });
 const migrating = (value: string, image = "slow") => ({
   migrate: { image, ...version(value) },
-  db: version(value),
-  web: { ...version(value), depends_on: { migrate: { condition: "service_completed_successfully" } } },
+  db: { ...version(value), restart: "always" },
+  web: { ...version(value), restart: "always", depends_on: { migrate: { condition: "service_completed_successfully" } } },
 });
 const statusesOf = async (project: Project) => (await project.history()).map(({ status }) => status);
 const requestsOf = (project: Project) => listOpenRequests(cluster.client, project.namespace);

@@ -7,9 +7,9 @@ import { composeApplicationOf } from "../api/run/application.ts";
 import { includeInBackups } from "./backup-rules.ts";
 import { declareProject, projectOf, type ProjectSource, warnOfReplacedRelease } from "../api/run/declare.ts";
 import { type ProjectHandle, ProjectObserver, takeProjectSnapshot } from "../api/run/observer.ts";
-import { type ComposeOperation, removeWorkload } from "../api/run/workloads.ts";
+import { removeWorkload } from "../api/run/workloads.ts";
 import { diagnosePods } from "../problems/diagnose.ts";
-import { restoreWorkloads } from "./restore.ts";
+import { restoreWorkloads, type RolloutOperation } from "./restore.ts";
 import { Starter } from "./starter.ts";
 
 export const composeTool: ReleaseTool = async (context) => {
@@ -17,19 +17,18 @@ export const composeTool: ReleaseTool = async (context) => {
   const application = composeApplicationOf(handle);
   const observer = new ProjectObserver(handle);
   let timeoutSeconds: number | undefined;
-  const begin = async (): Promise<ComposeOperation> => ({
-    handle,
-    observer,
-    timeoutSeconds,
-    before: await takeProjectSnapshot(handle),
-  });
+  const begin = async (isResumed = false): Promise<Omit<RolloutOperation, "rollout">> => {
+    const before = await takeProjectSnapshot(handle);
+    // The pods of a node that is lost during the release, such as the former leader, get time to move.
+    return { handle, observer, timeoutSeconds, before, nodePatienceMs: isResumed || before.silentNodes.length === 0 ? 120_000 : 0 };
+  };
   return {
     ...application,
     async removeWorkload(workload) {
       await removeWorkload(await begin(), workload as Workload);
       handle.report(composeServiceOf(workload)!, "Removed");
     },
-    restore: async (rollout, tasks) => restoreWorkloads({ ...(await begin()), rollout }, tasks),
+    restore: async (rollout, tasks) => restoreWorkloads({ ...(await begin(rollout.isResumed)), rollout }, tasks),
     async planSource(source, isResumed) {
       const { options } = source as ProjectSource;
       const conversion = projectOf(source as ProjectSource);
@@ -49,7 +48,7 @@ export const composeTool: ReleaseTool = async (context) => {
           await includeInBackups(handle, [
             ...new Set(names.flatMap((name) => conversion.services.get(name)!.savedPaths)),
           ]);
-          starter = new Starter({ ...(await begin()), rollout, conversion, options, present: state.present });
+          starter = new Starter({ ...(await begin(rollout.isResumed)), rollout, conversion, options, present: state.present });
           await starter.startAll();
         },
         monitor: () => starter!.monitor(),

@@ -25,6 +25,7 @@ import { verifyRoutes, verifyService } from "./verify.ts";
 
 export interface RolloutOperation extends ComposeOperation {
   readonly rollout: Rollout;
+  readonly nodePatienceMs: number;
 }
 
 /** Does not wait for the new pods. Exited containers are restarted, as with Docker Compose. */

@@ -77,12 +77,11 @@ export async function planIntent(driver: ReleaseDriver, intent: Intent, isResume
   };
 }
 
-interface Attempt extends ReleaseOptions, Pick<Rollout, "waits" | "announceStart" | "isAwaited" | "awaitTask"> {
+interface Attempt extends ReleaseOptions, Pick<Rollout, "waits" | "isResumed" | "announceStart" | "isAwaited" | "awaitTask"> {
   /** Undefined if the deployment changes nothing. */
   readonly release: Release | undefined;
   /** The same for every leader. */
   readonly startTime: string;
-  readonly isResumed: boolean;
 }
 
 export async function applyPlan(driver: ReleaseDriver, planned: SourcePlan, attempt: Attempt): Promise<void> {

@@ -36,6 +36,7 @@ export interface Rollout {
   /** With the replicas and nodes that controllers own. */
   readonly workloads: readonly KubeObject[];
   readonly waits: boolean;
+  readonly isResumed: boolean;
   /** Reports whether a workload's pods differ from the live ones, also if that is due to a manual edit. */
   isChanged(workload: KubeObject): boolean;
   /** Reports whether an earlier leader has already given the workload its new pods. */

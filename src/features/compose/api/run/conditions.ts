@@ -15,7 +15,7 @@ import { serviceTemplateOf } from "../convert/pod-template.ts";
 export type WaitCondition = ServiceDependency["condition"] | "settled";
 
 /** Undefined means "not yet". */
-export type ConditionResult = "met" | { readonly failure: string } | undefined;
+export type ConditionResult = "met" | { readonly failure: string; readonly isNodeLost?: boolean } | undefined;
 
 /** An application may crash a few times while its dependencies are starting. */
 const maxRestarts = 3;
@@ -76,7 +76,7 @@ export function desiredPodCount(workload: Workload): number | undefined {
 
 function resultOf(state: ContainerState, condition: WaitCondition): ConditionResult {
   if (state.type === "failed") return { failure: state.detail };
-  if (state.type === "unknown") return { failure: `${state.detail}; see "agent status"` };
+  if (state.type === "unknown") return { failure: `${state.detail}; see "agent status"`, isNodeLost: true };
   if (state.type === "created") return undefined;
   if (state.type === "exited") {
     const isSuccess = condition === "service_started" || (state.exitCode === 0 && condition !== "service_healthy");

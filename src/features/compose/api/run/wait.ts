@@ -17,17 +17,20 @@ const logLinesMax = 20;
  * @throws ComposeError with the end of the failed container's log
  */
 export async function waitForService(
-  { handle, observer }: ComposeOperation,
+  { handle, observer, nodePatienceMs = 0 }: ComposeOperation & { readonly nodePatienceMs?: number },
   service: string,
   evaluate: (snapshot: ProjectSnapshot) => ConditionResult,
   applied?: Workload,
 ): Promise<ProjectSnapshot> {
+  let lostMs: number | undefined;
   const [result, snapshot] = await observer.until((now) => {
     const [live] = workloadsOf(now, [service]);
     const isReplaced =
       applied && live && revisionOf(serviceTemplateOf(live)) !== revisionOf(serviceTemplateOf(applied));
     if (isReplaced) throw new ComposeError(`${service}: it was rolled back or changed while it was being deployed`);
     const found = evaluate(now);
+    const isLost = typeof found === "object" && found.isNodeLost;
+    if (isLost && now.nowMs - (lostMs ??= now.nowMs) < nodePatienceMs) return undefined;
     return found && ([found, now] as const);
   });
   if (result === "met") return snapshot;
