@@ -229,6 +229,12 @@ const controllers: readonly Deputy[] = [
     ],
   },
   {
+    trigger: "A tenant lists earlier pods in a workload's annotation kubun.dev/files-from.",
+    action: "Lists their UIDs in an annotation of their Node.",
+    check: "An entry can only delay a deletion. The list is limited in size, and namespaces take turns in it.",
+    controllers: ["kept-files-controller"],
+  },
+  {
     trigger: "A tenant creates a ServiceAccount token Secret.",
     action: "Requests a token.",
     check: "The ServiceAccount must be in the namespace of the Secret.",

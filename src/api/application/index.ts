@@ -18,6 +18,19 @@ export {
   retainedImagesAnnotation,
   variableAuthorsAnnotation,
 } from "./releases.ts";
+export {
+  filesFromAnnotation,
+  filesScopeOf,
+  formatPredecessors,
+  hasCreatedContainer,
+  hasSamePredecessors,
+  keptFilesAnnotation,
+  predecessorsMax,
+  predecessorsOf,
+  startExitedAnnotation,
+  waitingPredecessorsOf,
+  workloadPredecessorsOf,
+} from "./kept-files.ts";
 export { ignoreLostPodsAnnotation } from "./lost-jobs.ts";
 export {
   composeReplicasAnnotation,

@@ -23,6 +23,7 @@ export { horizontalPodAutoscalerController } from "./horizontalpodautoscaler/con
 export { imageCollector } from "./image-collector/controller.ts";
 export { jobController, jobOrphansController } from "./job/controller.ts";
 export { jobTtlController } from "./job/ttl-controller.ts";
+export { keptFilesController } from "./kept-files/controller.ts";
 export { loadBalancerController } from "./load-balancer/controller.ts";
 export { deletedClaimController, deletedFilesController } from "./local-volumes/deleted-claims.ts";
 export { localVolumeUseController } from "./local-volumes/first-use.ts";

@@ -104,11 +104,37 @@ export interface Runtime {
   /** Absent if containers are simulated. */
   readonly allPodsCgroup?: KubepodsCgroup;
   readonly images: ImageService;
+  /** Absent if the runtime ignores `ContainerConfig.keptFiles`. */
+  readonly keptLayers?: KeptLayers;
   /**
    * Calls `listener` when a sandbox may have changed, so that the kubelet can relist. Returns a function that
    * unsubscribes.
    */
   onChange(listener: (sandboxId: string) => void): () => void;
+}
+
+/** The writable layers of containers with `keptFiles`. They stay until they are removed here. */
+export interface KeptLayers {
+  list(): readonly KeptLayer[];
+  measureBytes(id: string): Promise<number>;
+  /** Does nothing while the layer is in use. */
+  remove(id: string): Promise<void>;
+}
+
+export interface KeptLayer {
+  readonly id: string;
+  /** The last pod that had the layer. */
+  readonly podUid: string;
+  readonly imageId: string;
+  /** Whether a container runs on the layer, or is about to. */
+  readonly isInUse: boolean;
+}
+
+/** A container takes over the writable layer of an earlier one with the same name, image and scope. */
+export interface KeptFiles {
+  readonly scope: string;
+  /** The UIDs of the other pods in which to look for that container, in order. */
+  readonly predecessors: readonly string[];
 }
 
 /**
@@ -338,6 +364,7 @@ export interface ContainerConfig {
   /** A signal name such as `SIGQUIT`. Defaults to the image's signal. */
   readonly stopSignal?: string;
   readonly overrides?: ProcessOverrides;
+  readonly keptFiles?: KeptFiles | undefined;
   /** Set for init containers and the containers of Jobs, but not sidecars. Only a simulation needs to know. */
   readonly runsToCompletion?: true;
   /** Host devices that the container may use. */

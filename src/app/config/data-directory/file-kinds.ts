@@ -90,7 +90,7 @@ export const fileKinds = {
   /** These are written again when their pod or the machine starts. */
   podFile: {
     paths: [
-      "runtime/{sandboxes,containers,bin}/**",
+      "runtime/{sandboxes,containers,writable-layers,bin}/**",
       "network/{*.before,*.boot,cni/*}",
       "kubelet/{pods,temporary-mounts,resource-claims,device-allocations,plugins,host-paths}/**",
       "kubelet/{allocatable-enforced,device-plugin-resources,interrupted-containers}",

@@ -3,6 +3,7 @@
  * computes whatever pods and decisions share only once and updates it incrementally. A decision then takes a pass or
  * two over typed arrays. Pure.
  */
+import { nodesWithFilesOf } from "../decision/kept-files.ts";
 import type { SchedulingDecision, ScoredNode } from "../decision/decision.ts";
 import {
   allNodesUnavailableMessage,
@@ -148,9 +149,11 @@ export class SchedulingEngine {
       if (reason !== undefined) return this.#refuseEverywhere(pod, { plugin: name, reason, nominated, seed });
     }
     const narrowed = this.#narrowedNodes(pod);
-    // A pod that preempted others goes to its nominated node if it fits, regardless of scores.
-    const isAllowed = nominated?.node && (!narrowed || narrowed.slots.includes(slots.slotOf(nominated)));
-    if (isAllowed && this.fits(pod, nominated)) return { type: "bind", nodeName: nominated.name };
+    // Regardless of scores, a pod goes to the node where it preempted others, or that has its files, if it fits.
+    for (const node of [nominated, ...nodesWithFilesOf(pod, this.#snapshot.cluster)]) {
+      const isAllowed = node?.node && (!narrowed || narrowed.slots.includes(slots.slotOf(node)));
+      if (isAllowed && this.fits(pod, node)) return { type: "bind", nodeName: node.name };
+    }
     const withNominated = this.#nominatedStatuses(pod);
     const few = narrowed?.slots ?? (withNominated ? undefined : this.#nodesWithRareResource(pod));
     const filters = this.#prepare(pod, few, narrowed?.slots.length === 1);

@@ -2,6 +2,7 @@
  * The reference implementation of the engine, which runs every plugin on every node. `agent plan` uses it to explain
  * decisions, and `test/scheduler` compares the engine against it. Pure.
  */
+import { nodesWithFilesOf } from "../decision/kept-files.ts";
 import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import type { ScoredNode } from "../decision/decision.ts";
 import {
@@ -113,8 +114,9 @@ function filterNodes(pod: PodInfo, snapshot: Snapshot, nominated: NodeInfo | und
     const reasons = [`node(s) didn't satisfy plugin(s) [${outside.join(" ")}]`];
     return { nodeName: node.name, plugin: outside[0]!, reasons, isResolvable: false };
   };
-  // A pod that preempted others goes to its nominated node if it fits, regardless of scores.
-  if (nominated?.node && !refusalOf(nominated)) return { feasible: [nominated], refusals: [] };
+  // Regardless of scores, a pod goes to the node where it preempted others, or that has its files, if it fits.
+  for (const node of [nominated, ...nodesWithFilesOf(pod, snapshot.cluster)])
+    if (node?.node && !refusalOf(node)) return { feasible: [node], refusals: [] };
   const feasible: NodeInfo[] = [];
   const refusals: FilterRejection[] = [];
   for (const node of snapshot.cluster.nodes) {

@@ -3,6 +3,7 @@
  *
  * @see k8s.io/kubernetes/pkg/kubelet/kuberuntime
  */
+import { filesScopeOf, predecessorsOf } from "#api/application/index.ts";
 import { containerOptionsOf, imageInspectedReason, isDigestReference, volumesMountedReason } from "#api/index.ts";
 import type { Container, EphemeralContainer, Pod, Service } from "#api/types/core.v1.ts";
 import { errorMessage, untilAborted, type World } from "#lib/base/index.ts";
@@ -216,7 +217,9 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     });
     const annotations = { ...config.annotations, ...(await volumes.annotationsOf(pod, container)) };
     if (leftover !== undefined) await runtime.removeContainer(leftover);
-    return runtime.createContainer(sandboxId, applyOptions(request, image, { ...config, annotations, image: name }));
+    const keptFiles = runtime.keptLayers && keptFilesOf(request);
+    const complete = { ...config, annotations, image: name, ...(keptFiles && { keptFiles }) };
+    return runtime.createContainer(sandboxId, applyOptions(request, image, complete));
   }
 
   function applyOptions(
@@ -293,6 +296,12 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
       return fail(request, "create", "RunContainerError", error);
     }
   };
+}
+
+/** Only the service's own container keeps its files, and not a sidecar or a debugging container. */
+function keptFilesOf({ pod, container }: StartRequest): ContainerConfig["keptFiles"] {
+  const scope = containerOptionsOf(pod, container.name) && filesScopeOf(pod);
+  return scope === undefined ? undefined : { scope, predecessors: predecessorsOf(pod).map(({ uid }) => uid) };
 }
 
 function previousImageIdOf({ pod, container, instances }: StartRequest): string | undefined {

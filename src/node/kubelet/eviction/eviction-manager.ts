@@ -64,6 +64,8 @@ export interface EvictionManagerOptions {
   readonly reclaimImages: () => Promise<void>;
   /** Frees what extensions keep on `nodefs`. It comes last, because unlike images it cannot be fetched again. */
   readonly reclaimRetainedData?: (isRelieved: () => Promise<boolean>) => Promise<void>;
+  /** Frees the files of stopped containers on `imagefs`. Only an eviction is worse. */
+  readonly reclaimKeptFiles?: (isRelieved: () => Promise<boolean>) => Promise<void>;
   readonly onConditionsChanged: () => void;
   readonly onEviction?: (signal: Threshold["signal"]) => void;
 }
@@ -184,6 +186,7 @@ export class EvictionManager {
       const hasSpace = async () =>
         thresholdDeficitOf(threshold, (await runtime.nodeStats(directory)).supplies, "withReclaim") <= 0;
       if (signal.startsWith("nodefs") || !stats.hasDedicatedImageFs) await reclaimRetainedData?.(hasSpace);
+      if (signal.startsWith("imagefs") || !stats.hasDedicatedImageFs) await this.#options.reclaimKeptFiles?.(hasSpace);
       const { supplies } = await runtime.nodeStats(directory);
       if (isPressureRelieved(policy, supplies)) return observePeriodMs;
     }

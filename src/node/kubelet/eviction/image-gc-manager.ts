@@ -142,6 +142,7 @@ export class ImageGcManager {
   async #usedImages(): Promise<ReadonlySet<string>> {
     const { runtime, pods } = this.#options;
     const used = new Set((await runtime.listContainers()).flatMap(({ imageId, image }) => [imageId, image]));
+    for (const { imageId } of runtime.keptLayers?.list() ?? []) used.add(imageId);
     const named = new Set(pods().flatMap(imagesOf));
     for (const reference of named) {
       // The name may be invalid.

@@ -1,4 +1,5 @@
 /** The kubelet part that protects the node when memory, disk space or PIDs run low. */
+import { resourceReferences } from "#api/client/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import { raceTimeout } from "#lib/base/index.ts";
 import type { KubeletDependencies } from "../base.ts";
@@ -12,6 +13,7 @@ import { defaultEvictionPolicy, defaultImageGcPolicy } from "./defaults.ts";
 import { DiskConsumers } from "./disk-consumers.ts";
 import { EvictionManager } from "./eviction-manager.ts";
 import { ImageGcManager } from "./image-gc-manager.ts";
+import { KeptLayerCollector } from "./kept-layers.ts";
 import { createPodUsageMeter } from "./measure-pod.ts";
 import { StorageLimitMonitor } from "./storage-limit-monitor.ts";
 import { withAllocatableMemory } from "./thresholds.ts";
@@ -19,7 +21,7 @@ import { withAllocatableMemory } from "./thresholds.ts";
 export interface EvictionSubsystem extends Disposable {
   /** Starts monitoring node pressure. Resolves once the node's conditions are known. */
   watchPressure(): Promise<void>;
-  /** Starts image garbage collection. Call it only after the kubelet has created a PodWorker for every pod. */
+  /** Starts collecting images and kept layers. Call it only after the kubelet has created a PodWorker for every pod. */
   watchImages(): Promise<void>;
   /** Starts enforcing ephemeral storage limits, and the sizes of claims. Idempotent. */
   watchStorage(): void;
@@ -30,8 +32,8 @@ export interface EvictionSubsystem extends Disposable {
 }
 
 export interface EvictionSubsystemOptions {
-  readonly node: Pick<NodeSubsystem, "enforcer" | "follow" | "refresh">;
-  readonly pods: Pick<PodSubsystem, "workers" | "runtimeCache">;
+  readonly node: Pick<NodeSubsystem, "enforcer" | "follow" | "refresh" | "watched">;
+  readonly pods: Pick<PodSubsystem, "workers" | "runtimeCache" | "list">;
   readonly volumes: Pick<VolumeSubsystem, "volumes" | "listDirectories" | "space">;
   readonly settings: Pick<
     KubeletOptions,
@@ -43,10 +45,10 @@ export interface EvictionSubsystemOptions {
 const reclaimMsMax = 60_000;
 
 export function createEvictionSubsystem(
-  { world, runtime, host, events, metrics, directory, podDirectory }: KubeletDependencies,
+  { world, client, runtime, host, events, metrics, nodeName, directory, podDirectory }: KubeletDependencies,
   {
     node,
-    pods: { workers, runtimeCache },
+    pods: { workers, runtimeCache, list },
     volumes: { volumes, listDirectories, space },
     settings,
   }: EvictionSubsystemOptions,
@@ -64,6 +66,21 @@ export function createEvictionSubsystem(
     isNeeded: async (image) => (await settings.sharedImages?.isNeeded(image)) ?? false,
     onRemoved: node.refresh,
   });
+  const layerCollector =
+    runtime.keptLayers &&
+    new KeptLayerCollector({
+      world,
+      events,
+      layers: runtime.keptLayers,
+      pods: () => list().map((pod) => ({ ...pod, status: workers.get(pod.metadata.uid)?.status ?? pod.status })),
+      cachedNode: node.watched,
+      readNode: () => client.get(resourceReferences.nodes, { name: nodeName }).catch(() => undefined),
+    });
+  /** A failure must not prevent the eviction that follows. */
+  const reclaimLayers = async (work: Promise<void> | undefined): Promise<void> => {
+    const result = work?.catch((error: unknown) => world.log.warn("failed to remove a writable layer", { error }));
+    if (result) await raceTimeout(world.clock, reclaimMsMax, { result, late: undefined });
+  };
   const policy = settings.eviction ?? defaultEvictionPolicy;
   for (const { signal } of policy.thresholds) metrics.countEvictions(signal, 0);
   const eviction = new EvictionManager({
@@ -75,7 +92,11 @@ export function createEvictionSubsystem(
     measureVolumes: () => consumers.measureVolumes(),
     pods: evictable,
     policy: { ...policy, thresholds: withAllocatableMemory(policy.thresholds) },
-    reclaimPods: () => workers.reclaimDisk(),
+    async reclaimPods() {
+      await workers.reclaimDisk();
+      await reclaimLayers(layerCollector?.removeEvicted());
+    },
+    reclaimKeptFiles: (isRelieved) => reclaimLayers(layerCollector?.reclaim(isRelieved)),
     reclaimImages: () => imageCollector.removeUnused(),
     async reclaimRetainedData(isRelieved) {
       for (const each of settings.extensions ?? []) {
@@ -111,13 +132,17 @@ export function createEvictionSubsystem(
   let isStorageWatched = false;
   return {
     watchPressure: () => eviction.start(),
-    problems: () => [eviction.problem, imageCollector.problem].filter((each) => each !== undefined),
+    problems: () =>
+      [eviction.problem, imageCollector.problem, layerCollector?.problem].filter((each) => each !== undefined),
     withDiskConsumers: (problem) =>
       problem.code === "DiskNearlyFull" || problem.code === "DiskFillingUp"
         ? { ...problem, detail: consumers.explain(problem.detail ?? "") }
         : problem,
     removeUnusedImages: () => imageCollector.removeUnused(),
-    watchImages: () => imageCollector.start(),
+    watchImages() {
+      layerCollector?.start();
+      return imageCollector.start();
+    },
     watchStorage() {
       if (isStorageWatched) return;
       isStorageWatched = true;
@@ -125,7 +150,7 @@ export function createEvictionSubsystem(
       space.start({ killPod, removeUnusedImages: () => imageCollector.removeUnused() });
     },
     [Symbol.dispose]() {
-      for (const each of [eviction, storageWatch, imageCollector, consumers]) each.stop();
+      for (const each of [eviction, storageWatch, imageCollector, layerCollector, consumers]) each?.stop();
     },
   };
 }

@@ -33,6 +33,8 @@ export interface NodeSubsystem extends Disposable {
   register(onHeartbeat: HeartbeatListener): Promise<void>;
   /** Starts watching the Node for changes by other clients. */
   watch(): void;
+  /** Returns the Node as the watch last reported it, with the changes of other clients that `object` may lack. */
+  readonly watched: () => Node | undefined;
 }
 
 type HeartbeatListener = NonNullable<NodeAgentOptions["onHeartbeat"]>;
@@ -166,6 +168,7 @@ export function createNodeSubsystem(
       onHeartbeat = listener;
       return agent.start();
     },
+    watched: () => informer.get(nodeName),
     watch() {
       stack.defer(
         informer.subscribe((change) => {

@@ -21,6 +21,7 @@
  *
  * @see k8s.io/kubernetes/pkg/kubelet/kuberuntime
  */
+import { startExitedAnnotation } from "#api/application/index.ts";
 import { shutdownReason } from "#api/kubun/index.ts";
 import type { Container, ContainerStatus as ApiContainerStatus, Pod } from "#api/types/core.v1.ts";
 import { containerOptionsOf, fenceTimeoutMsOf, parseTime, preventsRestart } from "#api/index.ts";
@@ -517,7 +518,8 @@ function planRestart(
   const { view } = builder;
   // Backoff is only for a container that would fail in the same way again.
   const isReplaced = isChanged(container, latest) || view.replaced.get(latest.id) === "Resized";
-  if (isReplaced) return nextBackoff(undefined, latest.finishedAtMs);
+  const isRequested = view.pod.metadata.annotations?.[startExitedAnnotation]?.endsWith(`//${latest.id}`);
+  if (isReplaced || isRequested) return nextBackoff(undefined, latest.finishedAtMs);
   const ended = { ...latest, restarts: latest.attempt };
   if (!view.replaced.has(latest.id) && preventsRestart(containerOptionsOf(view.pod, container.name), ended))
     return "wait";

@@ -65,6 +65,8 @@ export interface ContainerPlan extends ProcessPlan, KernelMountsPlan {
   readonly layersDirectory: string;
   readonly lowerDirectories: readonly string[];
   readonly upperDirectory: string;
+  /** Whether another container may mount the upper directory later, even after a power cut. */
+  readonly isUpperKept?: boolean;
   readonly workDirectory: string;
   readonly rootDirectory: string;
   /** Makes overlayfs use `user.overlay.*` attributes, because a user namespace has no access to `trusted.*`. */
@@ -356,9 +358,9 @@ function mountRoot(plan: ContainerPlan, ...before: readonly SyscallStep[]): Sysc
     plan.lowerDirectories,
     `upperdir=${plan.upperDirectory}`,
     `workdir=${plan.workDirectory}`,
-    // `volatile` is safe because no upper directory is mounted twice. Without `volatile`, the kernel syncs the whole
-    // disk when a container exits.
-    "volatile",
+    // `volatile` ignores fsync, which is safe if the upper directory is never mounted again. Without `volatile`, the
+    // kernel syncs the whole disk when a container exits.
+    ...(plan.isUpperKept ? [] : ["volatile"]),
   );
   const flags = plan.security.privileged ? 0 : MS.NODEV;
   return [

@@ -75,6 +75,8 @@ export const containerRecordSchema = v.object({
   imageId: v.string(),
   /** Subdirectories of the layers directory, topmost first. */
   layers: v.array(v.string()),
+  /** The entry of `writable-layers` to which the container's `upper` is a symlink. */
+  keptLayer: v.optional(v.string()),
   imageMounts: v.optional(v.array(resolvedImageMountSchema)),
   rootChanges: v.optional(rootfsChangesSchema),
   process: processSpecSchema,

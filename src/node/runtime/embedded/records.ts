@@ -47,6 +47,7 @@ export const imagesPath = (paths: RuntimePaths) => join(paths.directory, "images
 export const layersPath = (paths: RuntimePaths) => join(paths.directory, "images", "layers");
 export const sandboxesPath = (paths: RuntimePaths) => join(paths.directory, "sandboxes");
 export const containersPath = (paths: RuntimePaths) => join(paths.directory, "containers");
+export const keptLayersPath = (paths: RuntimePaths) => join(paths.directory, "writable-layers");
 export const sandboxPath = (paths: RuntimePaths, id: string) => join(paths.directory, "sandboxes", id);
 export const containerPath = (paths: RuntimePaths, id: string) => join(paths.directory, "containers", id);
 export const sandboxRecordPath = (paths: RuntimePaths, id: string) => join(sandboxPath(paths, id), "sandbox.json");

@@ -13,6 +13,7 @@ import {
   containerRecordPath,
   containersPath,
   createdState,
+  keptLayersPath,
   type SandboxRecord,
   sandboxesPath,
   sandboxRecordPath,
@@ -60,6 +61,7 @@ export async function destroyEmbeddedRuntime(
   if (hasRun) await stopShim(paths);
   removeTreeSync(sandboxesPath(paths));
   removeTreeSync(containersPath(paths));
+  removeTreeSync(keptLayersPath(paths));
   if (hasRun) {
     releaseBinary(paths.runDirectory);
     removeTreeSync(paths.runDirectory);

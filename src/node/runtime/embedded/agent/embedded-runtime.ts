@@ -5,10 +5,10 @@
  * are serialized, so the kubelet can safely repeat any call.
  */
 import { createHash } from "node:crypto";
-import { mkdirSync, readdirSync } from "node:fs";
+import { mkdirSync, readdirSync, symlinkSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { release } from "node:os";
-import { isAbsolute, join, resolve } from "node:path";
+import { isAbsolute, join, relative, resolve } from "node:path";
 import { type Cancel, type DiskReserve, KeyedLock, repeat, Semaphore, type World } from "#lib/base/index.ts";
 import { parseSignal } from "#lib/linux/index.ts";
 import {
@@ -57,7 +57,14 @@ import { protectBinary } from "./agent-binary.ts";
 import { explainCopiedDirectory } from "./copied-directory.ts";
 import { systemUptimeMs } from "../shim/fence.ts";
 import { StateFiles, writeJson } from "../files.ts";
-import { checkKernelMountPoints, layersOf, resolveImageMount, volumeMountsOf } from "./image-mounts.ts";
+import {
+  checkKernelMountPoints,
+  directoriesToRestore,
+  layersOf,
+  resolveImageMount,
+  volumeMountsOf,
+} from "./image-mounts.ts";
+import { KeptLayerStore } from "./kept-layers.ts";
 import { checkDirectory, checkHost, readHostInfo } from "./preflight.ts";
 import { ShimSupervisor } from "./shim-supervisor.ts";
 import { readSeccompProfile } from "../../seccomp-profile.ts";
@@ -72,6 +79,7 @@ import {
   containersPath,
   createdState,
   imagesPath,
+  keptLayersPath,
   type RuntimePaths,
   recordVersion,
   sandboxCgroup,
@@ -134,6 +142,7 @@ const repairIntervalMs = 10_000;
 class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   readonly name = "embedded";
   readonly images: EmbeddedImageService;
+  readonly keptLayers: KeptLayerStore;
   readonly #world: World;
   readonly #network: PodNetwork;
   readonly #paths: RuntimePaths;
@@ -159,6 +168,9 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
     this.#paths = { directory, runDirectory: options.runDirectory ?? defaultRunDirectory(directory) };
     this.#agentCommand = options.agentCommand.map((part, index) =>
       (index === 0 || part.endsWith(".ts")) && !isAbsolute(part) ? resolve(part) : part,
+    );
+    this.keptLayers = new KeptLayerStore(keptLayersPath(this.#paths), (id) =>
+      this.#usersOf(id).some(({ sandbox, entry }) => sandbox.live && entry.state.state !== "exited"),
     );
     this.images = new EmbeddedImageService({
       world: options.world,
@@ -197,6 +209,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
       changed: (sandboxId) => this.#changed(sandboxId),
     };
     await this.#adopt(host);
+    this.keptLayers.finishRemovals().catch((error: unknown) => warn(`failed to remove a layer: ${String(error)}`));
     this.images.start();
     await this.#network.start();
     const running = [...this.#sandboxes.values()].filter((sandbox) => !sandbox.record.stopped);
@@ -330,7 +343,10 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
       if (existing) return existing.record.id;
       if (!sandbox.live) throw new RuntimeError("NotRunning", `sandbox ${sandboxId} is not ready`);
       const image = this.#image(config.image);
-      checkKernelMountPoints(host, image);
+      const { podUid } = sandbox.record.config;
+      const keptLayer = config.keptFiles && this.keptLayers.claim(podUid, config.name, image.id, config.keptFiles);
+      const upper = keptLayer && this.keptLayers.pathOf(keptLayer);
+      checkKernelMountPoints(host, image, upper);
       const id = this.#newId();
       const own = containerPath(host, id);
       const mounted = [...config.mounts, ...(config.imageMounts ?? [])].map((mount) => mount.containerPath);
@@ -343,10 +359,11 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
         config: { ...config, mounts: [...config.mounts, ...volumes] },
         imageId: image.repoDigests[0] ?? image.id,
         layers: layersOf(image),
+        keptLayer,
         imageMounts: config.imageMounts?.map((each) =>
           resolveImageMount(host, each, layersOf(this.#image(each.image))),
         ),
-        rootChanges: { directories: image.directories ?? [] },
+        rootChanges: { directories: directoriesToRestore(host, image, upper) },
         process: resolveProcess({
           config,
           image: image.process,
@@ -363,8 +380,9 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
       const { uid, gid, groups } = record.process.user;
       const unmapped = explainUnmappedIds(hostUserNamespace(), { uid: [uid], gid: [gid, ...groups] });
       if (unmapped !== undefined) throw new RuntimeError("CreateFailed", unmapped);
-      for (const name of ["", "upper", "work", "root"])
-        mkdirSync(join(own, name), { mode: name === "" ? 0o700 : 0o755 });
+      for (const name of ["", "work", "root"]) mkdirSync(join(own, name), { mode: name === "" ? 0o700 : 0o755 });
+      if (upper) symlinkSync(relative(own, upper), join(own, "upper"));
+      else mkdirSync(join(own, "upper"), { mode: 0o755 });
       if (volumes.length > 0) await this.#fillVolumes(image, volumes, { directory: own, podNamespace });
       writeJson(containerRecordPath(host, record.id), record);
       sandbox.containers.set(record.id, { record, state: createdState });
@@ -459,7 +477,13 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   async containerDiskUsage(containerId: string, options: { readonly pauseMs: number }): Promise<ContainerDiskSpace> {
     const { sandbox, entry } = this.#container(containerId);
     const measure = (name: string) => measureDiskUsage(join(containerPath(this.#paths, containerId), name), options);
-    const upper = await measure("upper");
+    const { keptLayer, config } = entry.record;
+    // The instances of a container share a kept layer, which counts for the newest.
+    const isSuperseded =
+      keptLayer && this.#usersOf(keptLayer).some((each) => each.entry.record.config.attempt > config.attempt);
+    const upper = isSuperseded
+      ? { bytes: 0, inodes: 0 }
+      : await (keptLayer ? measureDiskUsage(this.keptLayers.pathOf(keptLayer), options) : measure("upper"));
     const volumes = await measure("volumes");
     const layer = { bytes: upper.bytes + volumes.bytes, inodes: upper.inodes + volumes.inodes };
     const addedMounts = sandboxMountsOf(this.#paths, sandbox.id).map(({ hostPath }) => hostPath);
@@ -652,6 +676,14 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
 
   #changed(sandboxId: string): void {
     for (const listener of this.#listeners) listener(sandboxId);
+  }
+
+  #usersOf(keptLayer: string): readonly { readonly sandbox: Sandbox; readonly entry: ContainerEntry }[] {
+    return [...this.#sandboxes.values()].flatMap((sandbox) =>
+      [...sandbox.containers.values()].flatMap((entry) =>
+        entry.record.keptLayer === keptLayer ? { sandbox, entry } : [],
+      ),
+    );
   }
 
   #layersInUse(): ReadonlySet<number> {

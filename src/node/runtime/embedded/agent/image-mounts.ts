@@ -4,7 +4,7 @@ import { LayeredRootfs } from "../../images/layered-rootfs.ts";
 import type { ResolvedImage } from "../../images/service.ts";
 import { type ImageMount, type Mount, RuntimeError } from "../../types.ts";
 import { kernelMountPoints } from "../kernel-mounts.ts";
-import { layersPath, type RuntimePaths, type ResolvedImageMount } from "../records.ts";
+import { type DirectoryAttributes, layersPath, type RuntimePaths, type ResolvedImageMount } from "../records.ts";
 
 /**
  * Returns the layers, topmost first, without duplicates. An overlay cannot contain a layer twice, and the upper copy
@@ -14,12 +14,27 @@ export const layersOf = (image: ResolvedImage): readonly string[] => [
   ...new Set(image.layers.map(String).toReversed()),
 ];
 
-const layeredRootOf = (paths: RuntimePaths, layers: readonly string[]) =>
-  new LayeredRootfs(layers.map((layer) => join(layersPath(paths), layer)));
+const layeredRootOf = (paths: RuntimePaths, layers: readonly string[], upper?: string) =>
+  new LayeredRootfs([...(upper ? [upper] : []), ...layers.map((layer) => join(layersPath(paths), layer))]);
 
-/** Throws `CreateFailed` if the image has a symlink or a file where the runtime mounts /proc, /sys or /dev. */
-export function checkKernelMountPoints(paths: RuntimePaths, image: ResolvedImage): void {
-  const root = layeredRootOf(paths, layersOf(image));
+/** Returns the image's directories whose attributes must be restored, except those that `upper` has changed or hidden. */
+export function directoriesToRestore(
+  paths: RuntimePaths,
+  image: ResolvedImage,
+  upper: string | undefined,
+): readonly DirectoryAttributes[] {
+  const { directories = [] } = image;
+  if (upper === undefined) return directories;
+  const root = layeredRootOf(paths, layersOf(image), upper);
+  return directories.filter(({ path }) => root.find(path)?.path.startsWith(`${upper}/`) === false);
+}
+
+/**
+ * Throws `CreateFailed` if the image, or the kept layer `upper`, has a symlink or a file where the runtime mounts /proc,
+ * /sys or /dev.
+ */
+export function checkKernelMountPoints(paths: RuntimePaths, image: ResolvedImage, upper?: string): void {
+  const root = layeredRootOf(paths, layersOf(image), upper);
   const path = kernelMountPoints.find((each) => root.find(each)?.stats.isDirectory() === false);
   if (path === undefined) return;
   const message = `${path} in the image must be a directory, not a symlink or a file. Rebuild the image without it`;

@@ -304,7 +304,9 @@ export class ShimContainer {
     const layers = layersPath(shim);
     const directory = containerPath(shim, this.record.id);
     const own = relative(layers, directory);
-    const root = new LayeredRootfs(this.record.layers.map((layer) => join(layers, layer)));
+    const isUpperKept = this.record.keptLayer !== undefined;
+    const lower = this.record.layers.map((layer) => join(layers, layer));
+    const root = new LayeredRootfs(isUpperKept ? [join(directory, "upper"), ...lower] : lower);
     const mounts = this.#openMounts(opened, root, isConfined);
     const { workingDirectory } = this.record.process;
     const paths = [...this.record.config.mounts.map((mount) => mount.containerPath), workingDirectory];
@@ -320,6 +322,7 @@ export class ShimContainer {
       layersDirectory: layers,
       lowerDirectories: this.record.layers,
       upperDirectory: `${own}/upper`,
+      isUpperKept,
       workDirectory: `${own}/work`,
       rootDirectory: `${own}/root`,
       security,
