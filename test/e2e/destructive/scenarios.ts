@@ -118,6 +118,8 @@ const releases: readonly Scenario[] = [
     },
     observe: project,
   },
+  { line: "compose stop", observe: project, plan: /stops web/, result: { services: ["web"], losesFiles: [] } },
+  { line: "compose restart", observe: project, plan: /restarts web/, result: { services: ["web"], losesFiles: [] } },
   { line: "compose rollback", observe: project, result: { release: 1, risks: [] } },
   {
     line: "compose rollback 1",

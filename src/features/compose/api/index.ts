@@ -30,7 +30,7 @@ export { claimNamesOf } from "./convert/storage.ts";
 export { isProjectDirectoryClaim } from "./convert/bind-mounts.ts";
 export type { ContainerState } from "./run/container-state.ts";
 export { down, stop } from "./run/down.ts";
-export { restart, start } from "./run/restart.ts";
+export { restart, start, workloadsToRestart } from "./run/restart.ts";
 export { isServiceDown, isStopped, replicasToRun, workloadsOf } from "./run/workloads.ts";
 export { imageInfoOf } from "./convert/anonymous-volumes.ts";
 export { hasHealthcheck, type Workload } from "./convert/workload.ts";

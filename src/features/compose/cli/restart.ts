@@ -1,10 +1,11 @@
-import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
-import { restart } from "../api/index.ts";
+import { defineCommand, type Io, type OptionsOf, type Plan } from "#cli/index.ts";
+import { restart, takeProjectSnapshot, workloadsToRestart } from "../api/index.ts";
 import { projectFlags, timeoutFlag, timeoutSecondsOf } from "./flags.ts";
 import { convertForFiles } from "./prepare.ts";
 import { connectToProject, resolveServiceSelection } from "./project.ts";
+import { stopPlanOf } from "./stop-plan.ts";
 
-const syntax = defineCommand("restart [service...]", "restart the services by replacing their pods")
+const syntax = defineCommand("restart [service...]", "stop the services and start them again")
   .inherits(projectFlags)
   .connected()
   .with(timeoutFlag)
@@ -13,14 +14,18 @@ const syntax = defineCommand("restart [service...]", "restart the services by re
 
 type Options = OptionsOf<typeof syntax>;
 
-export const composeRestartCommand = syntax.runs("non-destructive", composeRestart);
+export const composeRestartCommand = syntax.plans(planRestart);
 
-async function composeRestart(io: Io, args: readonly string[], options: Options): Promise<void> {
+async function planRestart(io: Io, args: readonly string[], options: Options): Promise<Plan> {
   const timeoutSeconds = timeoutSecondsOf(options);
   const selection = await resolveServiceSelection(io, options, args);
   const { handle, perform } = await connectToProject(io, options, selection.project);
-  const conversion = await convertForFiles(io, handle, options, selection);
-  await perform(`restarting ${selection.project}`, (own) =>
-    restart(own, selection.services, { conversion, timeoutSeconds, withFollowers: options.deps }),
-  );
+  const withFollowers = options.deps ?? true;
+  const snapshot = await takeProjectSnapshot(handle);
+  return stopPlanOf(snapshot, workloadsToRestart(snapshot, selection.services, withFollowers), "restarts", async () => {
+    const conversion = await convertForFiles(io, handle, options, selection);
+    await perform(`restarting ${selection.project}`, (own) =>
+      restart(own, selection.services, { conversion, timeoutSeconds, withFollowers }),
+    );
+  });
 }

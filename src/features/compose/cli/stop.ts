@@ -1,7 +1,8 @@
-import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
-import { stop } from "../api/index.ts";
+import { defineCommand, type Io, type OptionsOf, type Plan } from "#cli/index.ts";
+import { stop, takeProjectSnapshot, workloadsOf } from "../api/index.ts";
 import { projectFlags, timeoutFlag, timeoutSecondsOf } from "./flags.ts";
 import { connectToProject, resolveServiceSelection } from "./project.ts";
+import { stopPlanOf } from "./stop-plan.ts";
 
 const syntax = defineCommand("stop [service...]", "stop the services until the next start or up")
   .inherits(projectFlags)
@@ -11,11 +12,14 @@ const syntax = defineCommand("stop [service...]", "stop the services until the n
 
 type Options = OptionsOf<typeof syntax>;
 
-export const composeStopCommand = syntax.runs("non-destructive", composeStop);
+export const composeStopCommand = syntax.plans(planStop);
 
-async function composeStop(io: Io, args: readonly string[], options: Options): Promise<void> {
+async function planStop(io: Io, args: readonly string[], options: Options): Promise<Plan> {
   const timeoutSeconds = timeoutSecondsOf(options);
   const { project, services } = await resolveServiceSelection(io, options, args);
-  const { perform } = await connectToProject(io, options, project);
-  await perform(`stopping ${project}`, (handle) => stop(handle, services, { timeoutSeconds }));
+  const { handle, perform } = await connectToProject(io, options, project);
+  const snapshot = await takeProjectSnapshot(handle);
+  return stopPlanOf(snapshot, workloadsOf(snapshot, services), "stops", () =>
+    perform(`stopping ${project}`, (own) => stop(own, services, { timeoutSeconds })),
+  );
 }

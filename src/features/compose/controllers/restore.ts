@@ -1,7 +1,7 @@
 /** Writes a service's workload, and restores the workloads of a recorded release. */
 import type { KubeObject, Manifest } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
-import { applyObject, deleteObject, findObject } from "#features/releases/api/index.ts";
+import { applyObject, findObject } from "#features/releases/api/index.ts";
 import type { Rollout } from "#features/releases/controllers/index.ts";
 import { serviceTemplateOf } from "../api/convert/pod-template.ts";
 import type { Workload } from "../api/convert/workload.ts";
@@ -16,9 +16,12 @@ import {
   dependsOn,
   hasExited,
   inDependencyOrder,
+  isServiceDown,
   isServing,
   isStopped,
   removeWorkload,
+  rerunWorkload,
+  startExitedContainers,
   stopWorkload,
 } from "../api/run/workloads.ts";
 import { verifyRoutes, verifyService } from "./verify.ts";
@@ -32,9 +35,9 @@ export interface RolloutOperation extends ComposeOperation {
 export async function applyWorkload(
   operation: RolloutOperation,
   declared: Workload,
-  mustRestart: boolean,
+  { mustRestart = false, mustRecreate = false }: { readonly mustRestart?: boolean; readonly mustRecreate?: boolean },
 ): Promise<"Started" | "Updated" | "Running" | "Scheduled"> {
-  const { handle, before, rollout } = operation;
+  const { before, rollout } = operation;
   const workload = findObject(rollout.workloads, declared) as Workload;
   const old = findObject(before.workloads, workload);
   if (old === undefined || workload.kind === "CronJob") {
@@ -50,17 +53,18 @@ export async function applyWorkload(
   const pods = servicePodsOf(before, composeServiceOf(old)!).filter((pod) => isUpToDate(pod, old));
   const exited = pods.filter((pod) => hasExited(before, pod));
   const isResized = workload.kind !== "DaemonSet" && desiredPodCount(old) !== desiredPodCount(workload);
-  const isReplaced = isChanged || mustRestart;
-  const isSame = !isReplaced && !isResized && !isStopped(old) && exited.length === 0 && pods.length > 0;
+  const isReplaced = isChanged || mustRecreate;
+  const isSame = !isReplaced && !mustRestart && !isResized && !isStopped(old) && exited.length === 0 && pods.length > 0;
   if (workload.kind === "Job") {
-    if (!isSame) await removeWorkload(operation, old);
+    if (!isSame) await (isReplaced || isResized ? removeWorkload : rerunWorkload)(operation, old);
     await rollout.write(workload);
   } else {
     if (isReplaced) await (isServing(before, old) ? applyStopTimeout : stopWorkload)(operation, old);
     // A manual edit leaves the hash as it was, so only the time of a restart tells the new pods from the old.
     const restarts = isReplaced && revisionOf(serviceTemplateOf(old)) === revisionOf(serviceTemplateOf(workload));
     await rollout.write(workload, { restarts });
-    if (!isReplaced) await Promise.all(exited.map((pod) => deleteObject(handle, pod)));
+    const rerun = mustRestart || isServiceDown(before, old) ? rerunWorkload : startExitedContainers;
+    if (!isReplaced && !isStopped(old)) await rerun({ ...operation, restartTime: rollout.startTime }, workload);
   }
   return isChanged ? "Updated" : isSame ? "Running" : "Started";
 }
@@ -87,7 +91,9 @@ export async function restoreWorkloads(operation: RolloutOperation, tasks: reado
   const renewed: string[] = [];
   const failures: string[] = [];
   await inDependencyOrder(workloads, dependsOn, async (workload, name) => {
-    const outcome = await applyWorkload(operation, workload, restartsWithDependency(workload, renewed));
+    const outcome = await applyWorkload(operation, workload, {
+      mustRestart: restartsWithDependency(workload, renewed),
+    });
     const isRenewed = outcome === "Started" || outcome === "Updated";
     if (isRenewed) renewed.push(name);
     try {

@@ -115,12 +115,13 @@ export class Starter {
 
   async #run(name: string): Promise<boolean> {
     const { handle, conversion, options, before } = this.#of;
-    const mustRestart = (await this.#awaitDependencies(name)) || options.recreated?.includes(name) === true;
+    const mustRestart = await this.#awaitDependencies(name);
+    const mustRecreate = options.recreated?.includes(name) === true;
     const { workload, objects } = conversion.services.get(name)!;
     const kept = keptWorkloadOf(before, options, name);
     const startKept = async (live: Workload) =>
       (await startWorkload(this.#of, live, conversion as ConvertedProject)) ? "Started" : "Running";
-    const outcome = await (kept ? startKept(kept) : applyWorkload(this.#of, workload, mustRestart));
+    const outcome = await (kept ? startKept(kept) : applyWorkload(this.#of, workload, { mustRestart, mustRecreate }));
     await this.#waitFor(name, "service_started");
     handle.report(name, outcome);
     const isUnchecked = (workload as Manifest<Deployment>).spec?.minReadySeconds !== undefined;

@@ -4,6 +4,7 @@ import {
   decodeSecretText,
   composeProjectLabel,
   composeReplicasAnnotation,
+  filesFromAnnotation,
   mixedReleaseAnnotation,
   replicasBeforeStopAnnotation,
   skippedJobAnnotation,
@@ -58,7 +59,7 @@ export function workloadImagesOf(object: KubeObject): readonly string[] {
 const generatedKey =
   /^(deployment|batch|kubectl)\.kubernetes\.io\/|^deprecated\.|^(controller-uid|job-name|kubernetes\.io\/change-cause)$/;
 const restoreKey = /^kubun\.dev\/(restored-by|suspended-by-restore)$/;
-const stateKeys = [mixedReleaseAnnotation, replicasBeforeStopAnnotation, skippedJobAnnotation];
+const stateKeys = [filesFromAnnotation, mixedReleaseAnnotation, replicasBeforeStopAnnotation, skippedJobAnnotation];
 
 function withoutGeneratedKeys(map: Readonly<Record<string, string>> = {}): Record<string, string> | undefined {
   const entries = Object.entries(map).filter(

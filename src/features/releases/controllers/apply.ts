@@ -1,5 +1,10 @@
 /** Applies a plan as its author, and verifies the result. Every step can be repeated. */
-import { changeCauseAnnotation, mixedReleaseAnnotation, restartedAtAnnotation } from "#api/application/index.ts";
+import {
+  changeCauseAnnotation,
+  filesFromAnnotation,
+  mixedReleaseAnnotation,
+  restartedAtAnnotation,
+} from "#api/application/index.ts";
 import { type Draft, type KubeObject, parseTime, podTemplateOf } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import { cloneJson, equalJson, sleep, untilAborted } from "#lib/base/index.ts";
@@ -186,6 +191,8 @@ function rolloutOf(
       const object = cloneJson(findObject(plan.written, workload)!);
       const { metadata } = podTemplateOf(object)!;
       if (restarts) metadata!.annotations = { ...metadata!.annotations, [restartedAtAnnotation]: startTime };
+      // As in Docker, a recreated container starts with the files of its image.
+      if (restarts || isChanged(object)) delete metadata!.annotations?.[filesFromAnnotation];
       const isNew = !findObject(present, object);
       if (!isNew && object.kind !== "Job" && (restarts || differs(object, ({ spec }) => spec)))
         await replaceSpec(driver, object, { changeCause: isChanged(object) ? changeCause : undefined });

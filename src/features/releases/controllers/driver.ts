@@ -33,6 +33,8 @@ export interface SourcePlan {
 }
 
 export interface Rollout {
+  /** The same for every leader. */
+  readonly startTime: string;
   /** With the replicas and nodes that controllers own. */
   readonly workloads: readonly KubeObject[];
   readonly waits: boolean;

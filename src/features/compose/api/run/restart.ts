@@ -1,28 +1,22 @@
 /** Starts and restarts the services that a project already has. It does not need the Compose files. */
 import type { KubeObject } from "#api/index.ts";
-import { applyObject, deleteObject } from "#features/releases/api/index.ts";
+import { applyObject } from "#features/releases/api/index.ts";
 import type { ConvertedProject } from "../convert/convert.ts";
 import { editedFilesOf } from "../convert/copied-files.ts";
 import type { Workload } from "../convert/workload.ts";
 import { composeAnnotations, composeServiceOf } from "../names.ts";
 import { ComposeError } from "../diagnostics.ts";
 import { type WaitCondition, evaluateWaitCondition } from "./conditions.ts";
-import {
-  ProjectObserver,
-  servicePodsOf,
-  type ProjectHandle,
-  type ProjectSnapshot,
-  takeProjectSnapshot,
-} from "./observer.ts";
+import { ProjectObserver, type ProjectHandle, type ProjectSnapshot, takeProjectSnapshot } from "./observer.ts";
 import {
   type ComposeOperation,
   dependsOn,
-  hasExited,
   inDependencyOrder,
   isBatchWorkload,
   isServiceDown,
   isStopped,
   rerunWorkload,
+  startExitedContainers,
   workloadsOf,
 } from "./workloads.ts";
 import { waitForService } from "./wait.ts";
@@ -67,21 +61,16 @@ export async function startWorkload(
   workload: Workload,
   conversion?: ConvertedProject,
 ): Promise<boolean> {
-  const { handle, before } = operation;
-  if (isServiceDown(before, workload)) {
+  if (isServiceDown(operation.before, workload)) {
     await rerun(operation, workload, conversion);
     return true;
   }
-  const exited = servicePodsOf(before, composeServiceOf(workload)!).filter(
-    (pod) => !isBatchWorkload(workload) && hasExited(before, pod),
-  );
-  await Promise.all(exited.map((pod) => deleteObject(handle, pod)));
-  return exited.length > 0;
+  return !isBatchWorkload(workload) && startExitedContainers(operation, workload);
 }
 
 /**
- * Replaces the services' pods as an update does, and starts the services that are stopped. An empty list means all
- * services.
+ * Stops each service's containers, and starts them again with their files. Stopped services start too. An empty list
+ * means all services.
  *
  * @throws ComposeError if a service fails to start
  */
@@ -93,15 +82,24 @@ export async function restart(
   const { conversion, timeoutSeconds, withFollowers = true } = options;
   const before = await takeProjectSnapshot(handle);
   const operation = { handle, observer: new ProjectObserver(handle), before, timeoutSeconds };
-  const named = workloadsOf(before, services);
-  const isFollowedBy = (workload: Workload, other: Workload) =>
-    withFollowers && restartsWithDependency(other, [composeServiceOf(workload)!]);
-  await inDependencyOrder(closureOf(before, named, isFollowedBy), dependsOn, async (workload, name) => {
+  await inDependencyOrder(workloadsToRestart(before, services, withFollowers), dependsOn, async (workload, name) => {
     await rerun(operation, workload, conversion);
     await reach(operation, name, "settled");
     handle.report(name, workload.kind === "CronJob" ? "Scheduled" : "Restarted");
   });
 }
+
+/** Returns the services' workloads, and with `withFollowers` those that restart with them. */
+export const workloadsToRestart = (
+  snapshot: ProjectSnapshot,
+  services: readonly string[],
+  withFollowers: boolean,
+): readonly Workload[] =>
+  closureOf(
+    snapshot,
+    workloadsOf(snapshot, services),
+    (workload, other) => withFollowers && restartsWithDependency(other, [composeServiceOf(workload)!]),
+  );
 
 /** Returns the dependencies whose replacement also restarts the workload. */
 export const restartDependenciesOf = ({ metadata }: Workload): readonly string[] =>

@@ -2,13 +2,20 @@
  * Stops and reruns a single workload. A stopped service keeps its workload, so it can start without the Compose files:
  * a Deployment has no replicas, a Job or CronJob is suspended, and a DaemonSet selects no node.
  */
+import {
+  filesFromAnnotation,
+  formatPredecessors,
+  startExitedAnnotation,
+  waitingPredecessorsOf,
+} from "#api/application/index.ts";
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { controllerOf, type Draft, gracePeriodAnnotation, isConditionTrue } from "#api/index.ts";
+import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { Pod, Volume } from "#api/types/core.v1.ts";
 import type { Workload } from "../convert/workload.ts";
 import { composeAnnotations, composeLabels, composeServiceOf } from "../names.ts";
-import { desiredPodCount } from "./conditions.ts";
+import { desiredPodCount, isUpToDate } from "./conditions.ts";
 import { deleteObject, mergePatch } from "#features/releases/api/index.ts";
 import {
   type ProjectObserver,
@@ -27,6 +34,8 @@ export interface ComposeOperation {
   readonly before: ProjectSnapshot;
   /** Overrides `stop_grace_period`. 0 kills the containers. */
   readonly timeoutSeconds?: number | undefined;
+  /** Marks the pods of a restart, so that a new leader can tell that it has happened. Defaults to now. */
+  readonly restartTime?: string;
 }
 
 export const isBatchWorkload = ({ kind }: Workload): boolean => kind === "Job" || kind === "CronJob";
@@ -59,17 +68,21 @@ export const isServing = (snapshot: ProjectSnapshot, workload: Workload): boolea
 export const replicasToRun = (workload: Workload): number =>
   desiredPodCount(workload) || Number(workload.metadata.annotations?.[composeAnnotations.replicas] ?? 1);
 
-/** Stops the workload and waits for its pods. A Job that has ended keeps its pods, with their logs and exit codes. */
+/**
+ * Stops the workload and waits for its pods. Their nodes keep their files. A Job that has ended keeps its pods, with
+ * their logs and exit codes.
+ */
 export async function stopWorkload(operation: ComposeOperation, workload: Workload): Promise<void> {
   const pods = servicePodsOf(operation.before, composeServiceOf(workload)!);
   if (workload.kind === "Job" && pods.length > 0 && pods.every(hasTerminalPhase)) return;
   await applyStopTimeout(operation, workload);
   const annotations = { [composeAnnotations.replicas]: String(replicasToRun(workload)) };
+  const metadata = { annotations: handoverOf(operation.before, workload) };
   const patches: Readonly<Record<string, object>> = {
-    Deployment: { metadata: { annotations }, spec: { replicas: 0 } },
-    Job: { spec: { suspend: true } },
+    Deployment: { metadata: { annotations }, spec: { replicas: 0, template: { metadata } } },
+    Job: { metadata, spec: { suspend: true } },
     CronJob: { spec: { suspend: true } },
-    DaemonSet: { spec: { template: { spec: { nodeSelector: { [composeLabels.stopped]: "true" } } } } },
+    DaemonSet: { spec: { template: { metadata, spec: { nodeSelector: { [composeLabels.stopped]: "true" } } } } },
   };
   await mergePatch(operation.handle, workload, patches[workload.kind!]!);
   if (workload.kind === "CronJob") await deleteActiveRuns(operation.handle, workload);
@@ -98,7 +111,10 @@ export async function removeWorkload(operation: ComposeOperation, workload: Work
   await untilGone(operation, workload);
 }
 
-/** Gives the workload new pods, whether or not it is stopped. `volumes` replaces the volumes in its template. */
+/**
+ * Stops the workload's containers, and then starts new ones with their files. A stopped workload starts too. `volumes`
+ * replaces the volumes in its template.
+ */
 export async function rerunWorkload(
   operation: ComposeOperation,
   workload: Workload,
@@ -110,34 +126,84 @@ export async function rerunWorkload(
     await mergePatch(handle, workload, { spec: { suspend: false, jobTemplate } });
     return;
   }
+  const handover = handoverOf(before, workload);
   if (workload.kind === "Job") {
     await removeWorkload(operation, workload);
-    await handle.client.create(resourceReferences.jobs, copyOfJob(workload as Job, volumes));
+    await handle.client.create(resourceReferences.jobs, copyOfJob(workload as Job, handover, volumes));
     return;
   }
-  await (isServing(before, workload) ? applyStopTimeout(operation, workload) : stopWorkload(operation, workload));
-  const isDaemonSet = workload.kind === "DaemonSet";
-  const template = { ...rolloutRestartPatch(handle), spec: { volumes, ...(isDaemonSet && resumeDaemonSetPatch) } };
-  await mergePatch(handle, workload, {
-    spec: { template, ...(!isDaemonSet && { replicas: replicasToRun(workload) }) },
-  });
+  await applyStopTimeout(operation, workload);
+  // Two restarts may happen in the same second.
+  const restartedAt = operation.restartTime ?? new Date(handle.clock.now()).toISOString();
+  const metadata = { annotations: { ...handover, [composeAnnotations.restartedAt]: restartedAt } };
+  const isNew = (pod: Pod): boolean => pod.metadata.annotations?.[composeAnnotations.restartedAt] === restartedAt;
+  if (workload.kind === "DaemonSet") {
+    const template = { metadata, spec: { volumes, ...resumeDaemonSetPatch } };
+    await mergePatch(handle, workload, { spec: { template } });
+    return;
+  }
+  const spec = { template: { metadata, spec: { volumes } }, replicas: replicasToRun(workload) };
+  const { strategy } = (workload as Deployment).spec;
+  if (strategy?.type === "Recreate" || servicePodsOf(before, composeServiceOf(workload)!).length === 0) {
+    await mergePatch(handle, workload, { spec });
+    return;
+  }
+  // One write both stops and starts the service, so it comes back even if the caller dies.
+  await mergePatch(handle, workload, { spec: { ...spec, strategy: { type: "Recreate", rollingUpdate: null } } });
+  try {
+    await untilGone(operation, workload, (pod) => isNew(pod) || hasTerminalPhase(pod));
+  } finally {
+    await undefinedIfNotFound(mergePatch(handle, workload, { spec: { strategy } }));
+  }
+}
+
+/** Returns the annotation that gives the files of the workload's current containers to its next pods. */
+function handoverOf(snapshot: ProjectSnapshot, workload: Workload): Readonly<Record<string, string>> {
+  const pods = servicePodsOf(snapshot, composeServiceOf(workload)!);
+  const current = pods
+    .filter((pod) => isUpToDate(pod, workload) && !pod.metadata.deletionTimestamp && pod.status?.reason !== "Evicted")
+    .flatMap(({ metadata: { uid }, spec: { nodeName } }) => (nodeName ? [{ uid, node: nodeName }] : []));
+  const list = formatPredecessors([...current, ...waitingPredecessorsOf(workload, pods)]);
+  return list ? { [filesFromAnnotation]: list } : {};
+}
+
+/** An older kubelet ignores `startExitedAnnotation`. */
+const startExitedMsMax = 20_000;
+
+/** Runs the exited containers of a workload again, without touching its others. Returns false if there are none. */
+export async function startExitedContainers(
+  { handle, observer, before }: ComposeOperation,
+  workload: Workload,
+): Promise<boolean> {
+  const containerIdOf = (pod: Pod | undefined) => pod?.status?.containerStatuses?.[0]?.containerID;
+  const startInPlace = async (pod: Pod): Promise<boolean> => {
+    if (hasTerminalPhase(pod) || podContainerState(before, pod).type !== "exited") return false;
+    const metadata = { annotations: { [startExitedAnnotation]: containerIdOf(pod) } };
+    await undefinedIfNotFound(mergePatch(handle, pod, { metadata }));
+    const untilMs = handle.clock.now() + startExitedMsMax;
+    return observer.until(({ pods, nowMs }) => {
+      const now = pods.find((each) => each.metadata.uid === pod.metadata.uid);
+      return containerIdOf(now) !== containerIdOf(pod) || (nowMs > untilMs ? false : undefined);
+    });
+  };
+  const exited = servicePodsOf(before, composeServiceOf(workload)!).filter(
+    (pod) => isUpToDate(pod, workload) && hasExited(before, pod),
+  );
+  await Promise.all(exited.map(async (pod) => (await startInPlace(pod)) || deleteObject(handle, pod)));
+  return exited.length > 0;
 }
 
 /** The patch for a pod spec that starts a stopped DaemonSet. */
 const resumeDaemonSetPatch = { nodeSelector: { [composeLabels.stopped]: null } };
 
-/** Returns the patch for a pod template that replaces its pods. Two restarts may happen in the same second. */
-const rolloutRestartPatch = ({ clock }: ProjectHandle) => ({
-  metadata: { annotations: { [composeAnnotations.restartedAt]: new Date(clock.now()).toISOString() } },
-});
-
 /** Omits the selector and the labels that the API server generated for the old Job. */
 function copyOfJob(
   { metadata: { name, namespace, labels, annotations }, spec }: Job,
+  handover: Readonly<Record<string, string>>,
   volumes?: readonly Volume[],
 ): Draft<Job> {
   const { selector: _, suspend: __, template, ...rest } = spec;
-  const { [composeAnnotations.skipped]: ___, ...kept } = annotations ?? {};
+  const { [composeAnnotations.skipped]: ___, [filesFromAnnotation]: ____, ...kept } = annotations ?? {};
   const own = Object.entries(template.metadata!.labels!).filter(
     ([key]) => !/(^|\/)(controller-uid|job-name)$/.test(key),
   );
@@ -146,7 +212,11 @@ function copyOfJob(
     spec: {
       ...rest,
       template: {
-        metadata: { ...template.metadata, labels: Object.fromEntries(own) },
+        metadata: {
+          ...template.metadata,
+          labels: Object.fromEntries(own),
+          annotations: { ...template.metadata!.annotations, ...handover },
+        },
         spec: { ...template.spec, ...(volumes && { volumes: [...volumes] }) },
       },
     },
