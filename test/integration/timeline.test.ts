@@ -269,6 +269,16 @@ test("an edit cannot rewrite a recorded release", async () => {
   await shows(`by ed: Failed`);
 });
 
+test("a release that was canceled is not shown as interrupted", async () => {
+  await using cluster = await setUp();
+  const release = { number: 1, time: "", user: "ed", request: "1", status: "Interrupted", changes: [] };
+  await cluster.send("POST", `/api/v1/namespaces/${team}/configmaps`, {
+    metadata: { name: "r", labels: { "kubun.dev/release-of": "compose-shop" } },
+    data: { release: JSON.stringify({ ...release, configNames: [] }) },
+  });
+  await cluster.shows(`Release 1 by ${admin.username}: Canceled`);
+});
+
 test("a Deployment that a release creates is not also recorded as a rollout", async () => {
   await using cluster = await setUp();
   const { send, shows, read } = cluster;

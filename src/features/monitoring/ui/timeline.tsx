@@ -3,7 +3,7 @@ import { describeEffect } from "#api/problems/index.ts";
 import { type ChartMark, StatusBadge } from "#dashboard/browser/components/index.ts";
 import { clock, composition, requestJson, t, useAsyncResult } from "#dashboard/browser/state/index.ts";
 import { approximateDuration, type StatusTone, abbreviateDigests } from "#dashboard/model/index.ts";
-import { getKey } from "#lib/base/index.ts";
+import { getKey, lookupTable } from "#lib/base/index.ts";
 import { hasNotableEnd, type Timeline, type TimelineEntry, timelinePath } from "../api/index.ts";
 import { formatRange, type TimeRange, widenRange } from "./model/range.ts";
 import type { SelectedRange } from "./range-picker.tsx";
@@ -146,7 +146,7 @@ function describeEntry(entry: TimelineEntry): EntryDescription {
         user,
         getKey(t.releaseStatuses, status) ?? status,
       ];
-      return { tone: status === "Failed" ? "bad" : "good", text: facts.filter(Boolean).join(" · "), detail: message };
+      return { tone: releaseTones[status] ?? "idle", text: facts.filter(Boolean).join(" · "), detail: message };
     }
     case "rollout":
       return { tone: "good", text: `#${entry.revision} · ${entry.images.map(abbreviateDigests).join(", ")}` };
@@ -169,3 +169,5 @@ function describeEntry(entry: TimelineEntry): EntryDescription {
       return { tone: "idle", text: t.timelineGaps[entry.reason] };
   }
 }
+
+const releaseTones = lookupTable<StatusTone>({ Deploying: "busy", Applied: "good", Succeeded: "good", Failed: "bad" });

@@ -65,7 +65,8 @@ export function releaseOf({ metadata, data }: ConfigMap): EntryOf<"release"> | u
     object,
     number,
     user,
-    status,
+    // Older binaries cannot read `Canceled` from a record.
+    status: release.request && status === "Interrupted" ? "Canceled" : status,
     workloads,
     rollbackTo,
     message,
