@@ -258,7 +258,7 @@ const featureImports: Record<string, readonly string[]> = {
   rotation: ["backup", "ingress"],
   deploy: ["health", "ingress", "releases"],
   local: ["compose", "ingress", "registry"],
-  applications: ["backup", "compose", "deploy", "monitoring", "releases", "replication"],
+  applications: ["backup", "compose", "deploy", "ingress", "monitoring", "releases", "replication"],
 };
 
 interface FeatureDirectory {

@@ -10,7 +10,6 @@ import { autoscalerProblemsKorean } from "#features/autoscaler/problems/ko.ts";
 import { backupProblemsKorean } from "#features/backup/problems/ko.ts";
 import { backupKorean } from "#features/backup/ui/ko.ts";
 import { composeProblemsKorean } from "#features/compose/problems/ko.ts";
-import { composeKorean } from "#features/compose/ui/ko.ts";
 import { healthProblemsKorean } from "#features/health/problems/ko.ts";
 import { ingressProblemsKorean } from "#features/ingress/problems/ko.ts";
 import { ingressKorean } from "#features/ingress/ui/ko.ts";
@@ -26,7 +25,6 @@ export const korean: Texts = {
   ...alertKorean,
   ...applicationKorean,
   ...backupKorean,
-  ...composeKorean,
   ...ingressKorean,
   ...monitoringKorean,
   ...userKorean,

@@ -4,7 +4,6 @@ import type { Translations } from "#dashboard/languages/index.ts";
 import { alertEnglish } from "#features/alerts/ui/en.ts";
 import { applicationEnglish } from "#features/applications/ui/en.ts";
 import { backupEnglish } from "#features/backup/ui/en.ts";
-import { composeEnglish } from "#features/compose/ui/en.ts";
 import { ingressEnglish } from "#features/ingress/ui/en.ts";
 import { monitoringEnglish } from "#features/monitoring/ui/en.ts";
 import { userEnglish } from "#features/users/ui/en.ts";
@@ -15,7 +14,6 @@ export const translations: Translations = {
     ...alertEnglish,
     ...applicationEnglish,
     ...backupEnglish,
-    ...composeEnglish,
     ...ingressEnglish,
     ...monitoringEnglish,
     ...userEnglish,

@@ -252,6 +252,8 @@ export const coreEnglish = {
   markInService: "Put back in service",
   outOfServiceWarning: "Make sure that the machine is powered off. Otherwise two pods may write to the same volume.",
   runNow: "Run now",
+  jobRunning: (name: string) => `${name} is already running, and its runs may not overlap.`,
+  runAgainPrompt: (name: string) => `${name} is already running. Start another run?`,
   jobStarted: (name: string) => `A Job was created from ${name}.`,
   cordon: "Cordon",
   uncordon: "Uncordon",
@@ -321,7 +323,6 @@ export const coreEnglish = {
   volumeHint: "A 1 GiB volume is mounted here.",
   variables: "Environment variables",
   variablesHint: "One NAME=value per line.",
-  deployed: (name: string) => `${name} was created.`,
   formErrors: {
     noName: "Give the application a name.",
     hostWithoutPort: "To use a host name, enter the port that the application listens on.",

@@ -632,6 +632,8 @@ export const coreKorean: typeof coreEnglish = {
   outOfServiceWarning:
     "머신의 전원이 꺼져 있는지 먼저 확인하세요. 켜져 있으면 두 파드가 같은 볼륨에 동시에 쓸 수 있습니다.",
   runNow: "지금 실행",
+  jobRunning: (name) => `${name}의 잡이 이미 실행 중이며, 동시에 실행할 수 없습니다.`,
+  runAgainPrompt: (name) => `${name}의 잡이 이미 실행 중입니다. 하나 더 실행할까요?`,
   jobStarted: (name) => `${name}의 잡을 만들었습니다.`,
   cordon: "스케줄링 중지",
   uncordon: "스케줄링 재개",
@@ -700,7 +702,6 @@ export const coreKorean: typeof coreEnglish = {
   volumeHint: "1 GiB 볼륨이 연결됩니다.",
   variables: "환경 변수",
   variablesHint: "한 줄에 하나씩 NAME=value 형식으로 입력하세요.",
-  deployed: (name) => `${name} 배포를 시작했습니다.`,
   formErrors: {
     noName: "애플리케이션의 이름을 입력하세요.",
     hostWithoutPort: "호스트 이름을 쓰려면 프로그램이 수신하는 포트가 필요합니다.",

@@ -1,6 +1,6 @@
 /** The patches and objects behind the action buttons. They match what kubectl sends. */
 import type { PatchType } from "#api/client/index.ts";
-import { controllerOf, type Draft, isControlledBy, isMirrorPod, type KubeObject } from "#api/index.ts";
+import { formatTime, controllerOf, type Draft, isControlledBy, isMirrorPod, type KubeObject } from "#api/index.ts";
 import type { ControllerRevision, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { CronJob, Job } from "#api/types/batch.v1.ts";
 import type { Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
@@ -83,16 +83,26 @@ function ofControllerRevision({ revision = 0, data }: ControllerRevision) {
   return { number: Number(revision), template, rollback: { type: "strategic", body: data } satisfies Patch };
 }
 
-/** Builds the same Job as `kubectl create job --from=cronjob/NAME`. */
-export function jobFromCronJob({ metadata, spec }: CronJob): Draft<Job> {
+/**
+ * Names and annotates the Job as the controller does, after the last minute that none of `jobs` has. The concurrency
+ * policy then covers it, and of two simultaneous requests only one succeeds.
+ */
+export function jobFromCronJob({ metadata, spec }: CronJob, jobs: readonly Job[], nowMs: number): Draft<Job> {
   const { name = "", namespace, uid = "" } = metadata;
   const { labels, annotations } = spec?.jobTemplate.metadata ?? {};
+  const names = new Set(jobs.map((job) => job.metadata.name));
+  let minute = Math.floor(nowMs / 60_000);
+  while (names.has(`${name}-${minute}`)) minute -= 1;
   return {
     metadata: {
-      generateName: `${name.slice(0, 49)}-manual-`,
+      name: `${name}-${minute}`,
       namespace,
       labels,
-      annotations: { ...annotations, "cronjob.kubernetes.io/instantiate": "manual" },
+      annotations: {
+        ...annotations,
+        "batch.kubernetes.io/cronjob-scheduled-timestamp": formatTime(minute * 60_000),
+        "cronjob.kubernetes.io/instantiate": "manual",
+      },
       ownerReferences: [{ apiVersion: "batch/v1", kind: "CronJob", name, uid, controller: true }],
     },
     spec: spec?.jobTemplate.spec,

@@ -33,6 +33,18 @@ services:
 volumes: { data: }
 `;
 
+/** `web` waits for `migrate`, which runs until the test lets it exit. */
+const slowFile = (name: string) => `name: ${name}
+services:
+  migrate: { image: "gated:1", environment: { TOKEN: $TOKEN } }
+  web:
+    image: web:1
+    restart: always
+    environment: { MODE: "\${MODE:-plain}" }
+    depends_on: { migrate: { condition: service_completed_successfully } }
+  report: { image: "gated:1", x-kubun: { schedule: "@yearly" } }
+`;
+
 const deployed = (name: string) =>
   applicationManifestsOf({
     name,
@@ -82,6 +94,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
   let cluster: Cluster;
   let server: Awaited<ReturnType<typeof serveDashboard>>;
   let browser: Browser;
+  let gate = Promise.withResolvers<void>();
 
   beforeAll(async () => {
     const image =
@@ -91,13 +104,15 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
         use({ cpus: 0.005, memoryBytes: 40e6 });
         serve(80, () => new Response(name));
       };
-    cluster = await startCluster({ nodes: 3, images: { web: image("web"), worker: image("worker"), db: image("db") } });
+    const images = { web: image("web"), worker: image("worker"), db: image("db"), gated: () => gate.promise };
+    cluster = await startCluster({ nodes: 3, images });
     await cluster.apply(helmRelease);
     server = await serveDashboard(cluster);
     browser = await launchBrowser(cachedTool("chromium")!);
   });
 
   afterAll(async () => {
+    gate.resolve();
     await browser?.close();
     await server?.[Symbol.asyncDispose]();
     await cluster?.stop();
@@ -251,32 +266,113 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
       await press(`${t.remove}: API_KEY`);
       await confirm(t.remove);
       await row("API_KEY").waitFor({ state: "detached" });
-      await cluster.client.delete(resources.secrets, (await read()).metadata);
     });
 
-    test("a scheduled service is run on request, and shows its last run", async () => {
-      const name = `cron-${locale}`;
-      const labels = { "compose.kubun.dev/project": name };
-      const template = {
-        spec: { restartPolicy: "Never" as const, containers: [{ name: "report", image: "worker:1" }] },
+    const slow = `slow-${locale}`;
+    const slowPath = `applications/${slow}/compose/${slow}`;
+    /** Returns the questions that the browser has asked during `act`, and declines them. */
+    const questionsDuring = async (act: () => Promise<unknown>) => {
+      const questions: string[] = [];
+      const decline = (dialog: { type(): string; dismiss(): Promise<void> }) => {
+        questions.push(dialog.type());
+        return dialog.dismiss();
       };
-      const spec = { schedule: "@yearly", jobTemplate: { spec: { template } } };
-      await cluster.client.create(resources.cronJobs, { metadata: { namespace: "default", name, labels }, spec });
-      await goTo(page, `applications/default/compose/${name}`);
-      await sees(t.neverRan);
-      await press(`${t.runNow}: ${name}`);
-      await row(name).getByRole("link", { name: t.lastRun }).waitFor();
-      await cluster.client.delete(resources.cronJobs, { namespace: "default", name });
+      page.on("dialog", decline);
+      await act().finally(() => page.off("dialog", decline));
+      return questions;
+    };
+    const leave = () => page.getByRole("navigation").getByRole("link", { name: t.applications }).first().click();
+
+    test("a filled form asks before it is left, and a submitted one survives a reload", async () => {
+      gate = Promise.withResolvers();
+      await goTo(page, "compose");
+      await file().fill(slowFile(slow));
+      await page.getByLabel(t.variables).fill("TOKEN=abc");
+      expect(await questionsDuring(leave)).toEqual(["confirm"]);
+      await press(t.deploy);
+      await sees(t.releaseStarted(slow));
+      await inspect(page, `${locale}-started`);
+      expect(await questionsDuring(() => page.reload())).toEqual([]);
+      await eventually("the migration", () => cluster.client.get(resources.jobs, { namespace: slow, name: "migrate" }));
+      await goTo(page, `${slowPath}?tab=yaml`);
+      expect(await file().inputValue()).toBe(slowFile(slow));
+      expect(await page.getByLabel(t.variables).inputValue()).toBe("TOKEN=abc");
+      expect(await page.getByText(t.composeDrifted).count()).toBe(0);
     });
+
+    test("a release is canceled, and the next one reports its outcome on another page", async () => {
+      await follow(t.releases);
+      await press(t.cancelRelease);
+      await inspect(page, `${locale}-cancel`);
+      await confirm(t.cancelRelease);
+      await row(t.release(1)).getByText(t.releaseStatuses.Canceled, { exact: true }).waitFor();
+      await follow(t.composeFile);
+      await press(t.review);
+      await press(t.apply);
+      await sees(t.releaseStarted(slow));
+      expect(await questionsDuring(leave)).toEqual([]);
+      gate.resolve();
+      await sees(t.operationDone.deploy(slow));
+      await goTo(page, `${slowPath}?tab=yaml`);
+      await file().waitFor();
+      expect(await page.getByText(t.composeDrifted).count()).toBe(0);
+    });
+
+    test("a double click on Run now starts one run, without a warning", async () => {
+      gate = Promise.withResolvers();
+      await goTo(page, slowPath);
+      await sees(t.neverRan);
+      await page.getByRole("button", { name: `${t.runNow}: report` }).dblclick();
+      await row("report").getByRole("link", { name: t.lastRun }).waitFor();
+      await sees(t.jobRunning("report"));
+      const read = () => cluster.client.get(resources.cronJobs, { namespace: slow, name: "report" });
+      await eventually("the policy covers the run", async () => (await read()).status?.active?.length === 1);
+      const { items } = await cluster.client.list(resources.jobs, { namespace: slow });
+      expect(items.filter(({ metadata }) => metadata.name.startsWith("report"))).toHaveLength(1);
+      const events = await cluster.client.list(resources.events, { namespace: slow });
+      expect(events.items.map(({ reason }) => reason)).not.toContain("UnexpectedJob");
+      gate.resolve();
+    });
+
+    test("pasting an existing project says so, and the review shows what the unchanged file changes", async () => {
+      await goTo(page, slowPath);
+      await press(`${t.stop}: report`);
+      await confirm(t.stop);
+      await sees(t.operationDone.stop("report"));
+      await press(`${t.scale}: web`);
+      await page.getByLabel(t.replicas).fill("3");
+      await confirm(t.scale);
+      await sees(t.operationDone.scale("web"));
+      await press(t.addVariable);
+      await page.getByRole("dialog").getByLabel(t.name).fill("MODE");
+      await page.getByRole("dialog").getByLabel(t.variableValue).fill("fancy");
+      await confirm(t.storeVariable);
+      await row("MODE").waitFor();
+      await goTo(page, "compose");
+      await file().fill(slowFile(slow));
+      await page.getByLabel(t.variables).fill("TOKEN=abc");
+      await press(t.deploy);
+      await sees(t.composeUpdates(slow, slow));
+      await sees("replicas: 3 → 1");
+      await sees(`env.MODE: ${t.changeActions.update}`);
+      await sees(t.composeRestarts("web"));
+      await sees(new RegExp(t.composeStarts(".*report")));
+      await sees(t.composeOverrides("MODE"));
+      await inspect(page, `${locale}-effect`);
+    });
+
+    const deployImage = async (fields: Record<string, string>) => {
+      await goTo(page, "deploy");
+      for (const [field, value] of Object.entries({ image: "web:1", port: "80", ...fields }))
+        await page.locator(`main input[name=${field}]`).fill(value);
+      await press(t.deploy);
+    };
 
     test("the deploy form records a release, whose drift is shown and reverted", async () => {
       const name = { namespace: "default", name: `form-${locale}` };
-      await goTo(page, "deploy");
-      for (const [field, value] of Object.entries({ ...name, image: "web:1", port: "80" }))
-        await page.locator(`main input[name=${field}]`).fill(value);
-      await press(t.deploy);
-      await sees(t.deployed(name.name));
-      await goTo(page, `applications/default/deploy/${name.name}`);
+      await deployImage(name);
+      await sees(t.releaseStarted(name.name));
+      await sees(t.operationDone.deploy(name.name));
       await follow(t.releases);
       await row(t.release(1)).getByText(t.releaseStatuses.Succeeded).waitFor();
       await cluster.client.delete(resources.ingresses, name);
@@ -287,6 +383,33 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
       await confirm(t.rollBack);
       await sees(t.operationDone.rollback(name.name));
       await cluster.client.get(resources.ingresses, name);
+    });
+
+    test.each(["default", "kube-public"])(
+      "a host of another application is not an address in %s",
+      async (namespace) => {
+        const host = `taken-${locale}.localhost`;
+        await cluster.apply(deployed(`taken-${locale}`));
+        await cluster.clock.advance("2s");
+        await deployImage({ namespace, name: `thief-${locale}`, host });
+        await sees(t.addressTaken(host));
+        expect(await page.getByRole("link", { name: host }).count()).toBe(0);
+        await inspect(page, `${locale}-taken`);
+      },
+    );
+
+    test("a restart whose pods never become ready is reported as a failure", async () => {
+      const name = `stuck-${locale}`;
+      await cluster.apply(deployed(name));
+      const spec = { progressDeadlineSeconds: 5, template: { spec: { nodeSelector: { disk: "none" } } } };
+      await cluster.client.patch(resources.deployments, { namespace: "default", name }, { spec }, { type: "merge" });
+      await goTo(page, `applications/default/deploy/${name}`);
+      await press(t.restart);
+      await confirm(t.restart);
+      await sees(t.operationFailed(name, t.rolloutStalled));
+      await inspect(page, `${locale}-stalled`);
+      expect(await page.getByText(t.operationDone.restart(name)).count()).toBe(0);
+      await cluster.client.delete(resources.deployments, { namespace: "default", name });
     });
 
     test("an application from agent deploy is listed, restarts with its replicas, and hides credentials", async () => {
@@ -304,7 +427,10 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
       await follow(name);
       await press(t.stop);
       await confirm(t.stop);
+      await sees(t.operationDone.stop(name));
       await press(t.start);
+      await sees(t.operationDone.start(name));
+      expect((await deployment("default", name)).status?.availableReplicas).toBe(2);
       await row(name).getByText("2 / 2").waitFor();
       await row(name).getByRole("link").first().click();
       await sees("LOG_LEVEL=debug");
@@ -326,7 +452,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
       await inspect(page, `${locale}-helm`);
     });
 
-    test("removing a project deletes its stored file and keeps its volume", async () => {
+    test("removing a project deletes its stored file and variables, and keeps its volume", async () => {
       await goTo(page, `applications/${project}/compose/${project}`);
       await press(t.remove);
       await confirm(t.remove);

@@ -1,14 +1,14 @@
 /** Scale and rollout actions. */
 import { composeProjectLabel, managedByDeployLabel } from "#api/application/index.ts";
 import { collectionPath } from "#api/client/index.ts";
-import { podTemplateOf } from "#api/index.ts";
+import { isConditionTrue, isControlledBy, isReason, type KubeList, podTemplateOf } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
-import type { CronJob } from "#api/types/batch.v1.ts";
+import type { CronJob, Job } from "#api/types/batch.v1.ts";
 import { imagePatch, jobFromCronJob, restartPatch, specPatch } from "../../model/changes.ts";
 import { wellKnownResources } from "../../model/resources.ts";
 import type { Workload } from "../../model/summaries.ts";
 import { showConfirmation } from "../components/dialogs.tsx";
-import { create } from "../state/api.ts";
+import { create, requestJson } from "../state/api.ts";
 import { clock } from "../state/clock.ts";
 import { t } from "../state/preferences.ts";
 import { confirmRolloutUndo, revisionResources } from "./rollback.ts";
@@ -37,11 +37,22 @@ export const cronJobActions = (props: KindViewProps<CronJob>): readonly ObjectAc
 ];
 
 export function runNowAction(props: KindViewProps<CronJob>): ObjectAction {
-  const { metadata } = props.object;
-  const run = () =>
-    create(collectionPath(wellKnownResources.jobs, metadata.namespace), jobFromCronJob(props.object)).then(() =>
-      t.jobStarted(nameOf(props)),
-    );
+  const { metadata, spec } = props.object;
+  const name = nameOf(props);
+  const path = collectionPath(wellKnownResources.jobs, metadata.namespace);
+  const run = async () => {
+    const { items } = await requestJson<KubeList<Job>>(path);
+    const act = () =>
+      create(path, jobFromCronJob(props.object, items, clock.now())).then(
+        () => t.jobStarted(name),
+        (error: unknown) => Promise.reject(isReason(error, "AlreadyExists") ? new Error(t.jobRunning(name)) : error),
+      );
+    const hasEnded = ({ status }: Job) =>
+      ["Complete", "Failed"].some((type) => isConditionTrue(status?.conditions, type));
+    if (items.every((job) => !isControlledBy(job, props.object) || hasEnded(job))) return act();
+    if ((spec?.concurrencyPolicy ?? "Allow") !== "Allow") throw new Error(t.jobRunning(name));
+    return showConfirmation({ title: t.runAgainPrompt(name), verb: t.runNow, act });
+  };
   return { icon: "deploy", label: t.runNow, run };
 }
 

@@ -1,12 +1,10 @@
 /** The form that deploys an image under a host name. It creates the same objects as `agent deploy`. */
 import { useState } from "preact/hooks";
 import { applicationFromForm, appNameFromImage } from "../../model/deploy-form.ts";
-import { wellKnownResources } from "../../model/resources.ts";
 import { formatRoute } from "../../model/routes.ts";
 import { Button, ErrorNotice, FormField, Page } from "../components/basics.tsx";
 import { useSubmit } from "../components/dialogs.tsx";
-import { showToast } from "../state/messages.ts";
-import { navigateTo, namespace, pageRefOf, route } from "../state/navigation.ts";
+import { navigateTo, namespace, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 import { composition } from "../state/composition.ts";
 
@@ -81,15 +79,6 @@ export function DeployPage() {
 async function deploy(fields: Readonly<Record<string, string>>): Promise<void> {
   const application = applicationFromForm(fields);
   if ("error" in application) throw new Error(t.formErrors[application.error]);
-  const own = fields["namespace"]!.trim();
-  await composition.deployApplication(application, own);
-  showToast(t.deployed(application.name));
-  navigateTo(
-    formatRoute({
-      ...route.value,
-      at: "",
-      filter: "",
-      pageRef: pageRefOf(wellKnownResources.deployments, { namespace: own, name: application.name }),
-    }),
-  );
+  const pageRef = await composition.deployApplication(application, fields["namespace"]!.trim());
+  navigateTo(formatRoute({ ...route.value, at: "", filter: "", pageRef }));
 }

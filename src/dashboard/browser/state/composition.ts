@@ -1,6 +1,7 @@
 import type { ComponentType } from "preact";
 import type { ProblemCatalog, ProblemObject } from "#api/problems/index.ts";
 import type { Application } from "#api/application/index.ts";
+import type { PageRef } from "../../model/routes.ts";
 import type { FeaturePage } from "../shell/feature-page.ts";
 
 /** What features add to the dashboard. Their texts are passed to `initLanguage`. */
@@ -14,8 +15,8 @@ export interface DashboardComposition {
   readonly ObjectMonitoring: ComponentType<{ readonly object: ProblemObject }>;
   /** Shown on the overview, below the current problems. */
   readonly RecentProblems: ComponentType;
-  /** Submits the deploy form. */
-  readonly deployApplication: (application: Application, namespace: string) => Promise<void>;
+  /** Submits the deploy form, and returns the page that shows the outcome. */
+  readonly deployApplication: (application: Application, namespace: string) => Promise<PageRef>;
 }
 
 /** The bundle's entry point must call `setComposition` before it renders the shell. */

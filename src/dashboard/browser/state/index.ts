@@ -17,5 +17,5 @@ export {
   replaceRoute,
   route,
 } from "./navigation.ts";
-export { language, t } from "./preferences.ts";
+export { describeError, language, t } from "./preferences.ts";
 export { useProblems } from "./problems.ts";

@@ -1,12 +1,21 @@
 /** The buttons of an application and of its services, and the progress of the operations that they start. */
 import { signal } from "@preact/signals";
+import type { Application as Settings } from "#api/application/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { CronJob } from "#api/types/batch.v1.ts";
 import { showConfirmation, runWithToast, Button, Notice } from "#dashboard/browser/components/index.ts";
 import { type ObjectAction, runNowAction } from "#dashboard/browser/object/index.ts";
-import { hrefOf, isViewingHistory, navigateTo, pageRefForObjectRef, t } from "#dashboard/browser/state/index.ts";
-import type { TabName } from "#dashboard/model/index.ts";
-import type { Risk } from "#features/releases/api/index.ts";
+import {
+  describeError,
+  hrefOf,
+  isViewingHistory,
+  navigateTo,
+  pageRefForObjectRef,
+  showToast,
+  t,
+} from "#dashboard/browser/state/index.ts";
+import type { PageRef, TabName } from "#dashboard/model/index.ts";
+import type { FailedReleaseError, Risk } from "#features/releases/api/index.ts";
 import { type Application, type ApplicationId, applicationKey, type ApplicationService } from "./model/applications.ts";
 import { type ApplicationOperations, applicationOperationsOf } from "./operations.ts";
 import { loadReleaseOperations } from "./load-engine.ts";
@@ -39,7 +48,33 @@ export function trackOperation(
   const entry = { key: applicationKey(application), text: t.operationProgress[verb](name) };
   running.value = [...running.value, entry];
   const finish = () => (running.value = running.value.filter((each) => each !== entry));
-  void runWithToast(work.then(() => t.operationDone[verb](name)).finally(finish));
+  void work
+    .then(
+      () => showToast(t.operationDone[verb](name)),
+      (error: unknown) => showFailure(name, error),
+    )
+    .finally(finish);
+}
+
+/** The engine's bundle has its own copies of the error classes. */
+function showFailure(name: string, error: unknown): void {
+  const { name: type, status } = error as Error & Partial<Pick<FailedReleaseError, "status">>;
+  if (status?.phase === "Canceled") showToast(t.releaseCanceled(name), "busy");
+  else if (type === "TimeoutError") showToast(t.operationUnfinished(name), "busy");
+  else showToast(t.operationFailed(name, describeError(error)), "bad");
+}
+
+/** Resolves once the objects exist, so that the form shows every refusal. A toast reports the outcome. */
+export async function deployNewApplication(settings: Settings, namespace: string): Promise<PageRef> {
+  const { name } = settings;
+  const id = { origin: "deploy", namespace, name } as const;
+  const written = Promise.withResolvers<void>();
+  // The release's first step reports the objects that it has written.
+  const work = (await loadReleaseOperations(id, () => written.resolve())).create(settings);
+  await Promise.race([written.promise, work]);
+  showToast(t.releaseStarted(name));
+  trackOperation(id, "deploy", name, work);
+  return { page: "feature", name: "applications", path: [namespace, id.origin, name] };
 }
 
 export function ApplicationActions({ application }: Shown) {

@@ -1,4 +1,6 @@
 /** English texts for the application pages. */
+import type { Risk } from "#features/releases/api/index.ts";
+
 export const applicationEnglish = {
   applications: "Applications",
   noApplications: "No application is running. Paste a Compose file, or run this command in its directory:",
@@ -41,6 +43,7 @@ export const applicationEnglish = {
     start: (name: string) => `Starting ${name}…`,
     scale: (name: string) => `Scaling ${name}…`,
     rollback: (name: string) => `Rolling back ${name}…`,
+    deploy: (name: string) => `Deploying ${name}…`,
   },
   operationDone: {
     restart: (name: string) => `${name} was restarted.`,
@@ -48,7 +51,26 @@ export const applicationEnglish = {
     start: (name: string) => `${name} was started.`,
     scale: (name: string) => `${name} was scaled.`,
     rollback: (name: string) => `${name} was rolled back.`,
+    deploy: (name: string) => `${name} was deployed.`,
   },
+  operationFailed: (name: string, reason: string) => `The operation on ${name} did not succeed. ${reason}`,
+  operationUnfinished: (name: string) => `The operation on ${name} has not finished in time. Its page shows the state.`,
+  rolloutStalled: "Its new pods did not become ready. The Summary tab shows why.",
+  operationSuperseded: "It was stopped or started in the meantime.",
+  releaseStarted: (name: string) => `The deployment of ${name} has started. It continues if you close this tab.`,
+  cancelRelease: "Cancel release",
+  cancelReleasePrompt: (number: number) => `Cancel release ${number}?`,
+  cancelReleaseText: "What it has already changed is not rolled back. Deployments that wait for it are canceled too.",
+  releaseEnded: (number: number) => `Release ${number} has already ended.`,
+  releaseCanceled: (name: string) => `The release of ${name} was canceled.`,
+  addressTaken: (address: string) => `${address} belongs to another application`,
+  composeUpdates: (project: string, namespace: string) =>
+    `The project ${project} already exists in the namespace ${namespace}. Applying this file updates it.`,
+  composeEffect: "What will change",
+  composeRestarts: (services: string) => `Restarts: ${services}`,
+  composeStarts: (services: string) => `Starts or resumes: ${services}`,
+  composeReverts: (objects: string) => `Reverts the changes made by hand to: ${objects}`,
+  composeOverrides: (names: string) => `These stored variables take precedence over the form: ${names}`,
   releases: "Releases",
   release: (number: number) => `Release ${number}`,
   noReleases: "No releases yet. The next deployment records one.",
@@ -85,8 +107,40 @@ export const applicationEnglish = {
   variableStored: (name: string) => `${name} was updated. Deploy to apply the change.`,
   remove: "Remove",
   removePrompt: (name: string) => `Remove ${name}?`,
-  removeText: "Its services, releases and configuration, including a pasted file, are deleted. Its volumes are kept.",
+  removeText:
+    "Its services, releases, variables and pasted file are deleted. Its volumes are kept, so save any password that their data needs.",
   removed: (name: string) => `${name} was removed.`,
+  composeFile: "Compose file",
+  composeFileHint:
+    "The file and its variables are stored in a Secret. Local files and build sections need “agent compose up”.",
+  composeName: "Project name",
+  composeNameHint: "Also used as the namespace. Defaults to the file’s top-level “name”.",
+  composeVariablesHint:
+    "These replace ${NAME} in the file, like a .env file. Values from “agent compose env” take precedence.",
+  composeWorking: "Preparing… Keep this tab open.",
+  composeRuns: (project: string) => `${project} is running.`,
+  composeOpen: "Open the application",
+  composePrevious: "Load previous version",
+  composeNotStored:
+    "This project has no stored file, because “agent compose up” does not upload it. A file that you apply here updates the project.",
+  composeDrifted: "The services differ from the stored file. Applying it again undoes the differences.",
+  risks: {
+    writer: (name, items) =>
+      `Let several pods write to ${name} at once (${items.join(", ")}). This corrupts a database.`,
+    detach: (name, [path, volume]) => `Unmount ${volume} at ${path} from ${name}. That data is kept.`,
+    replace: (name, [path, from, to]) =>
+      `Switch ${path} in ${name} from ${from} to ${to}. The old data is kept, but not copied.`,
+    move: (name, [from, to]) => `Start ${name} without its data. The new image keeps data in ${to}, not in ${from}.`,
+    split: (name, items) => `Create the volume ${name} empty. It does not share the files of ${items.join(", ")}.`,
+    blank: (name, items) => `Empty ${items.join(", ")} in ${name}, wholly or in part. A variable may be missing.`,
+    route: (name, items) => `Serve ${name} without its ${items.join(", ")}.`,
+    host: (name, items) =>
+      `Apply the Ingress ${name} for ${items.join(", ")} with your permissions. Other users of the namespace can make its releases and store its variables.`,
+    author: (name, items) => `Deploy ${items.join(", ")} as chosen by ${name}, and not by you.`,
+    secret: (name, items) => `Revert ${items.join(", ")} in ${name}. An old password or key may no longer be valid.`,
+    image: (name, items) => `Change the image of ${name}. It may not be able to read the data in ${items.join(", ")}.`,
+  } satisfies Record<Risk["type"], (name: string, items: readonly string[]) => string>,
+  composeRemoveOrphans: (services: string) => `Remove the services that are not in the file: ${services}`,
 };
 
 declare module "#dashboard/languages/index.ts" {

@@ -1,8 +1,13 @@
-/** The entry of the engine bundle: the Compose engine, and what else writes or reads releases. */
+/**
+ * The Compose engine, and what else writes or reads releases. It is a separate bundle, so that the many src/api modules
+ * that it imports stay out of the dashboard's initial download.
+ */
 import type { Application } from "#api/application/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import {
   changeStoredVariables,
   composeApplicationOf,
+  composeLabels,
   down,
   type ProjectHandle,
   readStoredVariables,
@@ -16,11 +21,12 @@ import {
   planScale,
   type Risk,
   type RollbackOptions,
-  type SubmitOptions,
   submitRelease,
 } from "#features/releases/api/index.ts";
 
-export * from "#features/compose/ui/engine.ts";
+export { createClient } from "#api/client/index.ts";
+export { restart, start, stop } from "#features/compose/api/index.ts";
+export { openProject, planDeployment } from "#features/compose/ui/index.ts";
 
 /** Returns the operations on one application. */
 export function releaseOperationsOf(origin: string, projectHandle: ProjectHandle) {
@@ -39,8 +45,16 @@ export function releaseOperationsOf(origin: string, projectHandle: ProjectHandle
     cancel: () => cancelReleases(application),
     readVariables: () => readStoredVariables(handle),
     changeVariables: (changes: Parameters<typeof changeStoredVariables>[1]) => changeStoredVariables(handle, changes),
-    create: (settings: Application, options: SubmitOptions) => createApplication(handle, settings, options),
-    remove: (): Promise<unknown> =>
-      isCompose ? down(handle, { isDeleted: () => false, deletesHistory: true }) : removeApplication(handle),
+    create: (settings: Application) => createApplication(handle, settings, {}),
+    remove: () => (isCompose ? removeProject(handle) : removeApplication(handle)),
   };
+}
+
+/** Unlike `agent compose down`, it deletes the stored variables, which no page would show any longer. */
+async function removeProject(handle: ProjectHandle): Promise<void> {
+  const { client, namespace, project } = handle;
+  await down(handle, { isDeleted: () => false, deletesHistory: true });
+  const labelSelector = `${composeLabels.variablesOf}=${project}`;
+  const { items } = await client.list(resourceReferences.secrets, { namespace, labelSelector });
+  for (const { metadata } of items) await client.delete(resourceReferences.secrets, metadata);
 }

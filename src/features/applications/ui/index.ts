@@ -1,5 +1,6 @@
 import { type FeaturePage, lazy } from "#dashboard/browser/components/index.ts";
 import { t } from "#dashboard/browser/state/index.ts";
+import type { PageRef } from "#dashboard/model/index.ts";
 import type { Application } from "#api/application/index.ts";
 
 export const applicationPages: readonly FeaturePage[] = [
@@ -23,12 +24,12 @@ export const applicationPages: readonly FeaturePage[] = [
     section: "create",
     title: () => t.pasteCompose,
     icon: "image",
-    Content: lazy(async () => (await import("./paste.tsx")).PasteComposePage),
+    Content: lazy(async () => (await import("./compose-editor.tsx")).PasteComposePage),
   },
 ];
 
 export const ObjectMonitoring = lazy(async () => (await import("./monitoring.tsx")).ObjectMonitoring);
 export const RecentProblems = lazy(async () => (await import("./monitoring.tsx")).RecentProblems);
 
-export const deployApplication = async (application: Application, namespace: string): Promise<void> =>
-  (await import("./load-engine.ts")).deployNewApplication(application, namespace);
+export const deployApplication = async (application: Application, namespace: string): Promise<PageRef> =>
+  (await import("./actions.tsx")).deployNewApplication(application, namespace);

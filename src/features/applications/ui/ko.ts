@@ -44,6 +44,7 @@ export const applicationKorean: typeof applicationEnglish = {
     start: (name) => `${name} 시작 중…`,
     scale: (name) => `${name} 스케일 조정 중…`,
     rollback: (name) => `${name} 롤백 중…`,
+    deploy: (name) => `${name} 배포 중…`,
   },
   operationDone: {
     rollback: (name) => `${name} 워크로드를 롤백했습니다.`,
@@ -51,7 +52,27 @@ export const applicationKorean: typeof applicationEnglish = {
     stop: (name) => `${name} 워크로드를 중지했습니다.`,
     start: (name) => `${name} 워크로드를 시작했습니다.`,
     scale: (name) => `${name}의 스케일을 조정했습니다.`,
+    deploy: (name) => `${name} 배포를 완료했습니다.`,
   },
+  operationFailed: (name, reason) => `${name} 작업이 성공하지 못했습니다. ${reason}`,
+  operationUnfinished: (name) =>
+    `${name} 작업이 제한 시간 안에 끝나지 않았습니다. 애플리케이션 페이지에서 상태를 확인하세요.`,
+  rolloutStalled: "새 파드가 준비되지 않았습니다. 요약 탭에서 원인을 확인하세요.",
+  operationSuperseded: "그사이에 중지되거나 시작되었습니다.",
+  releaseStarted: (name) => `${name} 배포를 시작했습니다. 이 탭을 닫아도 계속 진행됩니다.`,
+  cancelRelease: "릴리스 취소",
+  cancelReleasePrompt: (number) => `${number}번 릴리스를 취소할까요?`,
+  cancelReleaseText: "이미 변경된 내용은 롤백되지 않습니다. 대기 중인 배포도 함께 취소됩니다.",
+  releaseEnded: (number) => `${number}번 릴리스는 이미 끝났습니다.`,
+  releaseCanceled: (name) => `${name}의 릴리스가 취소되었습니다.`,
+  addressTaken: (address) => `${address}: 다른 애플리케이션이 사용 중`,
+  composeUpdates: (project, namespace) =>
+    `${namespace} 네임스페이스에 ${project} 프로젝트가 이미 있습니다. 이 파일을 적용하면 그 프로젝트가 갱신됩니다.`,
+  composeEffect: "변경될 내용",
+  composeRestarts: (services) => `재시작: ${services}`,
+  composeStarts: (services) => `시작 또는 재개: ${services}`,
+  composeReverts: (objects) => `수동 변경 되돌림: ${objects}`,
+  composeOverrides: (names) => `입력한 값보다 우선하는 저장된 변수: ${names}`,
   releases: "릴리스",
   release: (number) => `릴리스 ${number}`,
   noReleases: "아직 릴리스가 없습니다. 다음 배포부터 기록됩니다.",
@@ -88,6 +109,41 @@ export const applicationKorean: typeof applicationEnglish = {
   variableStored: (name) => `${name} 변수를 갱신했습니다. 적용하려면 배포하세요.`,
   remove: "제거",
   removePrompt: (name) => `${name} 애플리케이션을 제거할까요?`,
-  removeText: "서비스, 릴리스, 설정(붙여 넣은 파일 포함)이 삭제됩니다. 볼륨은 유지됩니다.",
+  removeText:
+    "서비스, 릴리스, 변수, 붙여 넣은 파일이 삭제됩니다. 볼륨은 유지되므로 그 데이터에 필요한 비밀번호는 따로 보관하세요.",
   removed: (name) => `${name} 애플리케이션을 제거했습니다.`,
+  composeFile: "Compose 파일",
+  composeFileHint: "파일과 변수는 시크릿에 저장됩니다. 로컬 파일이나 build가 필요하면 “agent compose up”을 사용하세요.",
+  composeName: "프로젝트 이름",
+  composeNameHint: "네임스페이스 이름으로도 쓰입니다. 비워 두면 파일 최상위의 “name”을 사용합니다.",
+  composeVariablesHint:
+    ".env 파일처럼 파일 안의 ${NAME} 변수를 대체합니다. “agent compose env”로 저장한 값이 우선합니다.",
+  composeWorking: "준비 중… 이 탭을 닫지 마세요.",
+  composeRuns: (project) => `${project} 프로젝트가 실행 중입니다.`,
+  composeOpen: "애플리케이션 열기",
+  composePrevious: "이전 버전 불러오기",
+  composeNotStored:
+    "“agent compose up”은 파일을 업로드하지 않으므로 저장된 파일이 없습니다. 여기에서 파일을 적용하면 프로젝트가 갱신됩니다.",
+  composeDrifted: "서비스가 저장된 파일과 다릅니다. 다시 적용하면 파일의 내용으로 되돌려집니다.",
+  risks: {
+    writer: (name, items) =>
+      `여러 파드(${items.join(", ")})가 ${name}에 동시에 쓰게 합니다. 데이터베이스는 손상될 수 있습니다.`,
+    detach: (name, [path, volume]) => `${name}의 ${path}에서 ${volume} 마운트를 해제합니다. 데이터는 유지됩니다.`,
+    replace: (name, [path, from, to]) =>
+      `${name}의 ${path} 데이터를 전환합니다(${from} → ${to}). 기존 데이터는 보존되지만 복사되지 않습니다.`,
+    move: (name, [from, to]) =>
+      `${name} 서비스를 기존 데이터 없이 시작합니다. 새 이미지의 데이터 경로가 바뀌었습니다(${from} → ${to}).`,
+    split: (name, items) =>
+      `${name} 볼륨을 빈 상태로 만듭니다. ${items.join(", ")} 프로젝트와 파일을 공유하지 않습니다.`,
+    blank: (name, items) => `${name}의 ${items.join(", ")} 값 전체나 일부를 비웁니다. 변수가 빠졌을 수 있습니다.`,
+    route: (name, items) => `${name} 경로를 보호(${items.join(", ")}) 없이 공개합니다.`,
+    host: (name, items) =>
+      `인그레스 ${name}(${items.join(", ")})을 내 권한으로 적용합니다. 네임스페이스의 다른 사용자도 릴리스와 저장된 변수를 수정할 수 있습니다.`,
+    author: (name, items) => `내가 아니라 ${name} 사용자가 정한 ${items.join(", ")} 설정을 배포합니다.`,
+    secret: (name, items) =>
+      `${name}의 ${items.join(", ")} 값을 되돌립니다. 이전 비밀번호나 키는 더 이상 유효하지 않을 수 있습니다.`,
+    image: (name, items) =>
+      `${name}의 이미지를 바꿉니다. 바뀐 이미지가 ${items.join(", ")}의 데이터를 읽지 못할 수 있습니다.`,
+  },
+  composeRemoveOrphans: (services) => `파일에 없는 서비스 제거: ${services}`,
 };

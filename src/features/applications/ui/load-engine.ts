@@ -1,24 +1,51 @@
-import type { Application } from "#api/application/index.ts";
-import { showToast } from "#dashboard/browser/state/index.ts";
-import { loadCompose } from "#features/compose/ui/load-engine.ts";
+/** Loads the engine and connects it to the cluster. */
+import type { Transport } from "#api/client/index.ts";
+import { ApiError } from "#api/index.ts";
+import { clock, request, showToast } from "#dashboard/browser/state/index.ts";
+import type { ProjectHandle } from "#features/compose/api/index.ts";
 import type * as Engine from "./engine.ts";
 import type { ApplicationId } from "./model/applications.ts";
 
-/** If it is defined, `loadCompose` loads the bundle of ./engine.ts. */
+/** URL of the engine bundle, defined by scripts/dashboard.ts. The playground loads the engine as a chunk instead. */
 declare const COMPOSE_ENGINE: string | undefined;
 
-export async function loadReleaseOperations({ origin, name: project, namespace }: ApplicationId) {
-  const compose = await loadCompose();
-  const engine =
-    typeof COMPOSE_ENGINE === "string" ? (compose as typeof compose & typeof Engine) : await import("./engine.ts");
-  return engine.releaseOperationsOf(
-    origin,
-    compose.handleOf({ project, namespace, warn: (text) => showToast(text, "busy") }),
-  );
+const importEngine = (): Promise<typeof Engine> =>
+  typeof COMPOSE_ENGINE === "string" ? import(new URL(COMPOSE_ENGINE, location.origin).href) : import("./engine.ts");
+
+/** Work continues after the user leaves the page, until this timeout. */
+const workMsMax = 15 * 60_000;
+
+export async function loadCompose() {
+  const engine = await importEngine();
+  const client = engine.createClient({ userAgent: "kubun-dashboard", transport });
+  const handleOf = (
+    projectRef: Pick<ProjectHandle, "project" | "namespace"> & Partial<Pick<ProjectHandle, "report" | "warn">>,
+  ): ProjectHandle => ({
+    client,
+    clock,
+    signal: AbortSignal.timeout(workMsMax),
+    report() {},
+    warn() {},
+    ...projectRef,
+  });
+  return { ...engine, handleOf };
 }
 
-/** Resolves once the objects exist. The leader records the release's outcome. */
-export async function deployNewApplication(application: Application, namespace: string): Promise<void> {
-  const operations = await loadReleaseOperations({ origin: "deploy", name: application.name, namespace });
-  await operations.create(application, { waits: false, timeoutMs: 5 * 60_000 });
+export async function loadReleaseOperations(
+  { origin, name: project, namespace }: ApplicationId,
+  report: ProjectHandle["report"] = () => undefined,
+) {
+  const { releaseOperationsOf, handleOf } = await loadCompose();
+  return releaseOperationsOf(origin, handleOf({ project, namespace, report, warn: (text) => showToast(text, "busy") }));
 }
+
+const transport: Transport = async (sent) => {
+  const { pathname, search } = new URL(sent.url);
+  const text = await sent.text();
+  const contentType = sent.headers.get("content-type") ?? "application/json";
+  const body: unknown = text === "" ? undefined : JSON.parse(text);
+  return request(pathname + search, { method: sent.method, contentType, body }).catch((error: unknown) => {
+    if (error instanceof ApiError) return Response.json(error.status, { status: error.code });
+    throw error;
+  });
+};

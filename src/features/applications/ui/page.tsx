@@ -12,7 +12,7 @@ import { ApplicationSummary } from "./summary.tsx";
 import { Releases } from "./releases.tsx";
 
 const ApplicationMonitoring = lazy(async () => (await import("./monitoring.tsx")).ApplicationMonitoring);
-const StoredProject = lazy(async () => (await import("#features/compose/ui/editor.tsx")).StoredProject);
+const StoredProject = lazy(async () => (await import("./compose-editor.tsx")).StoredProject);
 
 const tabsByOrigin = {
   compose: ["summary", "monitoring", "logs", "history", "yaml"],

@@ -12,7 +12,7 @@ import {
   StatusBadge,
   useAsyncAction,
 } from "#dashboard/browser/components/index.ts";
-import { isAllowed, t, useAsyncResult } from "#dashboard/browser/state/index.ts";
+import { type AsyncResult, isAllowed, t, useAsyncResult } from "#dashboard/browser/state/index.ts";
 import { abbreviateDigests } from "#dashboard/model/index.ts";
 import {
   hiddenValue,
@@ -36,11 +36,8 @@ const tones = {
 } as const;
 
 export function Releases({ id }: { readonly id: ApplicationId }) {
-  const { namespace } = id;
   const history = useAsyncResult(applicationKey(id), async () => (await loadReleaseOperations(id)).readHistory(), 2000);
-  const mayEdit = useAsyncResult(namespace, () =>
-    isAllowed({ namespace, verb: "patch", group: "apps", resource: "deployments" }),
-  );
+  const mayEdit = useMayEdit(id);
   const { run, isBusy } = useAsyncAction();
   const error = history.error ?? mayEdit.error;
   if (history.value === undefined || mayEdit.value === undefined)
@@ -57,11 +54,13 @@ export function Releases({ id }: { readonly id: ApplicationId }) {
               <StatusBadge tone={tones[release.status]}>{t.releaseStatuses[release.status]}</StatusBadge>
               {index === 0 && isCompletedRelease(release) ? (
                 <span class="chip">{t.current}</span>
+              ) : release.status === "Deploying" ? (
+                <CancelButton id={id} number={release.number} />
               ) : (
                 mayEdit.value && (
                   <Button
                     icon="rollback"
-                    isDisabled={isBusy || release.status === "Deploying"}
+                    isDisabled={isBusy}
                     onClick={() => run(() => runWithToast(reviewRollback(id, { number: release.number })))}
                   >
                     {t.rollBack}
@@ -81,6 +80,32 @@ export function Releases({ id }: { readonly id: ApplicationId }) {
   );
 }
 
+const useMayEdit = ({ namespace }: ApplicationId): AsyncResult<boolean> =>
+  useAsyncResult(namespace, () => isAllowed({ namespace, verb: "patch", group: "apps", resource: "deployments" }));
+
+function CancelButton({ id, number }: { readonly id: ApplicationId; readonly number: number }) {
+  const act = async () => {
+    const operations = await loadReleaseOperations(id);
+    // The release may have ended while the dialog was open, and another one begun.
+    const latest = (await operations.readHistory()).at(-1);
+    if (latest?.number !== number || latest.status !== "Deploying") throw new Error(t.releaseEnded(number));
+    await operations.cancel();
+  };
+  const ask = () =>
+    showConfirmation({
+      title: t.cancelReleasePrompt(number),
+      text: t.cancelReleaseText,
+      verb: t.cancelRelease,
+      isDangerous: true,
+      act,
+    });
+  return useMayEdit(id).value ? (
+    <Button icon="close" onClick={ask}>
+      {t.cancelRelease}
+    </Button>
+  ) : null;
+}
+
 function ReleaseHeading({ number, user, time, commit, subject, source, rollbackTo, mixed, message }: Release) {
   return (
     <div>
@@ -96,7 +121,7 @@ function ReleaseHeading({ number, user, time, commit, subject, source, rollbackT
   );
 }
 
-function Changes({ changes }: Pick<Release, "changes">) {
+export function Changes({ changes }: Pick<Release, "changes">) {
   if (changes.length === 0) return <p>{t.releaseUnchanged}</p>;
   return (
     <ul class="changes">
@@ -170,6 +195,7 @@ export function CurrentRelease({ id }: { readonly id: ApplicationId }) {
         <li>
           <ReleaseHeading {...release} />
           <StatusBadge tone={tones[release.status]}>{t.releaseStatuses[release.status]}</StatusBadge>
+          {release.status === "Deploying" && <CancelButton id={id} number={release.number} />}
           {drift?.length ? (
             <>
               <Button

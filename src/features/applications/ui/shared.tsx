@@ -22,7 +22,8 @@ export function StatusSummaryBadge({ of }: { readonly of: StatusSummary }) {
   );
 }
 
-export function AddressLink({ text, url }: PublishedAddress) {
+export function AddressLink({ text, url, isTaken }: PublishedAddress) {
+  if (isTaken) return <span class="bad">{t.addressTaken(text)}</span>;
   if (url === undefined) return <span class="chip">{text}</span>;
   return (
     <a class="outward" href={url} target="_blank" rel="noopener noreferrer">

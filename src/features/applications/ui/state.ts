@@ -1,5 +1,6 @@
 /** Reads the objects of applications with the user's permissions, and records which lists were refused. */
 import { useMemo } from "preact/hooks";
+import { collectionPath } from "#api/client/index.ts";
 import { isReason, type KubeList, type KubeObject } from "#api/index.ts";
 import { coreProblemSources } from "#api/problems/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
@@ -22,6 +23,7 @@ import {
 } from "#dashboard/model/index.ts";
 import type { Backup, BackupRule } from "#features/backup/api/index.ts";
 import { backupProblemSources } from "#features/backup/problems/index.ts";
+import type { RouteReport } from "#features/ingress/api/index.ts";
 import type { VolumeReplication } from "#features/replication/api/volume-replication.ts";
 import { replicationProblemSources } from "#features/replication/problems/index.ts";
 import { type Application, applicationsOf } from "./model/applications.ts";
@@ -48,6 +50,14 @@ export const workloadResources: readonly Resource<Workload>[] = [
   wellKnownResources.cronJobs,
 ];
 
+const routeReportResource = {
+  group: "kubun.dev",
+  version: "v1alpha1",
+  plural: "routereports",
+  kind: "RouteReport",
+  namespaced: true,
+};
+
 /** An empty `namespace` means all namespaces. */
 export function useApplications(namespace: string): Applications {
   const workloads = workloadResources.map((resource) => useObjects(resource, { namespace }));
@@ -55,6 +65,7 @@ export function useApplications(namespace: string): Applications {
   const services = useObjects(wellKnownResources.services, { namespace });
   const ingresses = useObjects(wellKnownResources.ingresses, { namespace });
   const nodes = useList<Node>(coreProblemSources.nodes.path);
+  const routeReports = useList<RouteReport>(collectionPath(routeReportResource, namespace));
   const releases = useReleases(namespace);
   const resources = [
     ...workloadResources,
@@ -72,16 +83,17 @@ export function useApplications(namespace: string): Applications {
         pods: pods.items,
         services: services.items,
         ingresses: ingresses.items,
+        routeReports: routeReports.items,
         nodes: itemsIfKnown(nodes),
         releases: releases.value ?? [],
       }),
-    [...lists, nodes, releases.value],
+    [...lists, nodes, routeReports, releases.value],
   );
   return {
     applications,
     pods,
     releases,
-    isLoaded: [...lists, nodes].every(hasSettled) && (releases.value ?? releases.error) !== undefined,
+    isLoaded: [...lists, nodes, routeReports].every(hasSettled) && (releases.value ?? releases.error) !== undefined,
     refused: resources.filter((_, index) => isNonRetryableError(lists[index]!.error)).map(({ plural }) => plural),
     error: lists.find(({ error }) => error && !isNonRetryableError(error))?.error,
   };

@@ -1,24 +1,26 @@
 /** Deploys a pasted Compose file in two steps, so that the user can review an update before anything changes. */
 import { ensureNamespace } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
-import type { Risk } from "#features/releases/api/index.ts";
+import { listReleases, type SubmitOptions } from "#features/releases/api/index.ts";
 import {
   ComposeError,
   composeServiceOf,
   type ConvertedProject,
   convertProject,
-  findUpRisks,
   loadPastedProject,
   orphansOf,
   pastedProjectNameOf,
   prepareNamespace,
+  previewUp,
   type ProjectHandle,
   readClusterInventory,
   loadWithStoredVariables,
+  releaseContextOf,
   serviceImageOf,
   takeProjectSnapshot,
   toDnsLabel,
   up,
+  type UpPreview,
 } from "../api/index.ts";
 import { projectLabel } from "../api/names.ts";
 import {
@@ -37,7 +39,7 @@ export interface ProjectRef {
 
 export interface OpenedProject {
   readonly stored: StoredComposeFile | undefined;
-  /** The services were changed by other means since the stored file was deployed. */
+  /** The services differ from the stored file, and no release is on its way. */
   readonly hasDrifted: boolean;
 }
 
@@ -47,17 +49,20 @@ export interface ComposeDeployPlan extends OpenedProject {
   readonly isNew: boolean;
   /** The deployed services that the file does not define. */
   readonly orphans: readonly string[];
-  /** By what happens to the orphans. Call `deploy` only after the user has confirmed these risks. */
-  readonly risks: Readonly<Record<"warn" | "remove", readonly Risk[]>>;
+  /** By what happens to the orphans. Call `deploy` only after the user has confirmed the risks. */
+  readonly previews: Readonly<Record<"warn" | "remove", UpPreview>>;
+  /** The names of the stored variables, which take precedence over the pasted ones. */
+  readonly overrides: readonly string[];
   readonly warnings: readonly string[];
   /** Resolves when all services are healthy. The leader stores the file as part of the release. */
-  deploy(options: { readonly removesOrphans: boolean }): Promise<void>;
+  deploy(options: Pick<SubmitOptions, "onSubmit"> & { readonly removesOrphans: boolean }): Promise<void>;
 }
 
 export async function openProject(handle: ProjectHandle) {
+  const isDeploying = (await listReleases(releaseContextOf(handle))).at(-1)?.status === "Deploying";
   const [stored, { workloads }] = await Promise.all([readStoredFile(handle), takeProjectSnapshot(handle, [])]);
-  const fingerprint = projectFingerprintOf(workloads);
-  return { stored, workloads, fingerprint, hasDrifted: stored !== undefined && stored.fingerprint !== fingerprint };
+  const differs = stored !== undefined && stored.fingerprint !== projectFingerprintOf(workloads);
+  return { stored, workloads, hasDrifted: differs && !isDeploying };
 }
 
 /**
@@ -77,7 +82,10 @@ export async function planDeployment(
   const projectName = pastedProjectNameOf(pasted);
   const projectRef = { project: projectName, namespace: namespace ?? toDnsLabel(projectName) };
   const reading = handleOf(projectRef);
-  const { files, ...loaded } = await loadWithStoredVariables(reading, (stored) => loadPastedProject(pasted, stored));
+  const { files, overrides, ...loaded } = await loadWithStoredVariables(reading, (stored) => ({
+    ...loadPastedProject(pasted, stored),
+    overrides: Object.keys(stored),
+  }));
   const { project, withAllProfiles } = loaded;
   const [survey, opened] = await Promise.all([readClusterInventory(reading, withAllProfiles), openProject(reading)]);
   const conversion = convertProject(loaded, files, survey);
@@ -87,9 +95,13 @@ export async function planDeployment(
   }
 
   const services = Object.keys(project.services);
-  const risksOf = (orphans: "warn" | "remove") => findUpRisks(reading, survey.state, conversion, { services, orphans });
-  const risks = { warn: await risksOf("warn"), remove: await risksOf("remove") };
-  const deploy: ComposeDeployPlan["deploy"] = async ({ removesOrphans }) => {
+  const undeclared = orphansOf(conversion, opened.workloads);
+  // The leader repeats the warnings.
+  const previewOf = (orphans: "warn" | "remove") =>
+    previewUp({ ...reading, warn() {} }, conversion, { services, orphans });
+  const keeping = await previewOf("warn");
+  const previews = { warn: keeping, remove: undeclared.length > 0 ? await previewOf("remove") : keeping };
+  const deploy: ComposeDeployPlan["deploy"] = async ({ removesOrphans, onSubmit }) => {
     const handle = handleOf(projectRef);
     await ensureNamespace(handle);
     if ((await readStoredFile(handle))?.resourceVersion !== opened.stored?.resourceVersion)
@@ -110,14 +122,15 @@ export async function planDeployment(
         ),
       ];
     };
-    await up(handle, current, { services, orphans }, { accepted: risks[orphans], attachmentsOf });
+    await up(handle, current, { services, orphans }, { accepted: previews[orphans].risks, attachmentsOf, onSubmit });
   };
   return {
     ...opened,
     projectRef: { ...projectRef, project: projectLabel(project.name) },
     isNew: opened.workloads.length === 0,
-    orphans: orphansOf(conversion, opened.workloads),
-    risks,
+    orphans: undeclared,
+    previews,
+    overrides,
     warnings: conversion.warnings,
     deploy,
   };

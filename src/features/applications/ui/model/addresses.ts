@@ -8,11 +8,14 @@ export interface PublishedAddress {
   readonly text: string;
   /** Absent unless a browser can open the address. */
   readonly url?: string;
+  /** Another application serves it. */
+  readonly isTaken?: boolean;
 }
 
 export function publishedAddressesOf({ routes, services, workload }: ApplicationService): readonly PublishedAddress[] {
-  const urls = routes.map(({ host, path }) => {
+  const urls = routes.map(({ host, path, isTaken }): PublishedAddress => {
     const text = host + (path === "/" ? "" : path);
+    if (isTaken) return { text, isTaken };
     return host.includes("*") || !path.startsWith("/") ? { text } : { text, url: `https://${host}${path}` };
   });
   const hostPorts = (podTemplateOf(workload)?.spec?.containers ?? [])

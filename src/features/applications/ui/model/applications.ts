@@ -22,6 +22,7 @@ import {
 } from "#dashboard/model/index.ts";
 import { composeAnnotations, composeLabels, composeServiceOf } from "#features/compose/api/index.ts";
 import { containerStateOf } from "#features/compose/api/run/container-state.ts";
+import type { RouteReport } from "#features/ingress/api/index.ts";
 
 export const applicationOrigins = ["compose", "deploy", "helm"] as const;
 
@@ -56,6 +57,8 @@ export interface ApplicationRoute {
   readonly host: string;
   readonly path: string;
   readonly service: string;
+  /** Another Ingress gets its requests. */
+  readonly isTaken?: boolean;
 }
 
 export interface StatusSummary {
@@ -70,6 +73,7 @@ export interface ApplicationObjects {
   readonly pods: readonly Pod[];
   readonly services: readonly Service[];
   readonly ingresses: readonly Ingress[];
+  readonly routeReports?: readonly RouteReport[];
   /** Undefined if the user may not list nodes. */
   readonly nodes: readonly Node[] | undefined;
   /** The metadata of Helm's release Secrets. */
@@ -118,11 +122,13 @@ export function partFinder({
   pods,
   services,
   ingresses,
+  routeReports = [],
   nodes = [],
 }: Omit<ApplicationObjects, "workloads" | "releases">) {
   const namespaceOf = ({ metadata }: KubeObject) => metadata.namespace;
   const servicesIn = Map.groupBy(services, namespaceOf);
   const ingressesIn = Map.groupBy(ingresses, namespaceOf);
+  const reportsIn = Map.groupBy(routeReports, namespaceOf);
   const podsByWorkload = Map.groupBy(pods, (pod) => {
     const { kind, name } = workloadOfPod(pod);
     return `${pod.metadata.namespace}/${kind}/${name}`;
@@ -141,11 +147,20 @@ export function partFinder({
     });
     const routes = (ingressesIn.get(namespace) ?? [])
       .flatMap((ingress) => ingressRoutesOf(ingress).map((route) => ({ ...route, ingress: ingress.metadata.name })))
-      .filter(({ service }) => selecting.some(({ metadata }) => metadata.name === service));
+      .filter(({ service }) => selecting.some(({ metadata }) => metadata.name === service))
+      .map((route) => (isTaken(route, reportsIn.get(namespace)) ? { ...route, isTaken: true } : route));
     const part = { resource, workload, pods: own, stranded };
     return { ...part, ...summaryOfPart(part), name: composeServiceOf(workload) ?? name, services: selecting, routes };
   };
 }
+
+/** The subject of a host conflict is the rival's claim, which may be a wildcard, so only the message names the host. */
+const isTaken = ({ ingress, host, path }: ApplicationRoute, reports: readonly RouteReport[] = []): boolean =>
+  reports
+    .flatMap(({ spec }) => (spec.kind === "Ingress" && spec.name === ingress ? (spec.problems ?? []) : []))
+    .some(({ reason, subject, message }) =>
+      reason === "HostConflict" ? message.includes(` ${host} `) : reason === "PathConflict" && subject === host + path,
+    );
 
 /** A CronJob's pods belong to Jobs, which are named after the CronJob and a time in minutes. */
 function podsOfCronJob(pods: readonly Pod[], { metadata: { name, namespace } }: Workload): readonly Pod[] {

@@ -1,25 +1,32 @@
-/** The form that deploys a pasted Compose file, like `agent compose up --wait`. An update shows a diff first. */
+/** The form that deploys a pasted Compose file, like `agent compose up --wait`. An update is reviewed first. */
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import {
   Button,
+  Card,
   ErrorNotice,
   FormField,
   lazy,
   Loading,
   Notice,
+  Page,
   useAsyncAction,
 } from "#dashboard/browser/components/index.ts";
 import { navigationGuard, t, useAsyncResult } from "#dashboard/browser/state/index.ts";
 import type { Risk } from "#features/releases/api/index.ts";
+import type { ComposeDeployPlan, ComposeSource, OpenedProject, ProjectRef } from "#features/compose/ui/index.ts";
+import { trackOperation } from "./actions.tsx";
 import { loadCompose } from "./load-engine.ts";
-import type { OpenedProject, ProjectRef, ComposeDeployPlan } from "./pasted-project.ts";
-import type { ComposeSource } from "./stored-file.ts";
+import { Changes } from "./releases.tsx";
+import { applicationHref } from "./shared.tsx";
 
 const Difference = lazy(async () => (await import("#dashboard/browser/editor/index.ts")).DiffView);
 
-/** `hrefOf` returns the URL of a deployed project's page. */
-export function NewProject({ hrefOf }: Required<Pick<EditorProps, "hrefOf">>) {
-  return <Editor hrefOf={hrefOf} />;
+export function PasteComposePage() {
+  return (
+    <Page title={t.pasteCompose}>
+      <Editor />
+    </Page>
+  );
 }
 
 export function StoredProject(projectRef: ProjectRef) {
@@ -37,37 +44,60 @@ interface EditorProps {
   /** Absent for a new project, whose name the user chooses. */
   readonly projectRef?: ProjectRef;
   readonly opened?: OpenedProject;
-  readonly hrefOf?: (projectRef: ProjectRef) => string;
 }
 
 interface Line {
   readonly tone: "good" | "busy" | "idle";
   readonly text: string;
-  readonly href?: string | undefined;
+  readonly link?: readonly [label: string, href: string] | undefined;
 }
 
 const blank: ComposeSource = { file: "", variables: "" };
 const plain = { spellcheck: false, autocapitalize: "off", autocomplete: "off" } as const;
 
-function Editor({ projectRef, hrefOf, ...props }: EditorProps) {
+function Editor({ projectRef, ...props }: EditorProps) {
   const [opened, setOpened] = useState(props.opened);
   const [source, setSource] = useState<ComposeSource>(opened?.stored ?? blank);
   const [name, setName] = useState(opened?.stored?.name ?? projectRef?.project ?? "");
   const [plan, setPlan] = useState<ComposeDeployPlan | undefined>(undefined);
   const [lines, setLines] = useState<readonly Line[]>([]);
   const { run, isBusy, error } = useAsyncAction();
-  const hasChanges = textOf(source) !== textOf(opened?.stored ?? blank);
-  useLeaveWarning(isBusy || (projectRef !== undefined && hasChanges));
+  /** The text that the cluster has, or is deploying. */
+  const [submitted, setSubmitted] = useState<ComposeSource | undefined>(undefined);
+  useLeaveWarning(textOf(source) !== textOf(submitted ?? opened?.stored ?? blank));
+  const onLeave = useRef<(() => void) | undefined>(undefined);
+  useEffect(() => () => onLeave.current?.(), []);
 
   const show = (line: Line) => setLines((earlier) => [...earlier, line]);
   const warn = (text: string) => show({ tone: "busy", text });
   const report = (subject: string, text: string) => show({ tone: "idle", text: `${subject}: ${text}` });
   const deploy = async (planned: ComposeDeployPlan, removesOrphans: boolean) => {
     setPlan(undefined);
+    const { project, namespace } = planned.projectRef;
+    const id = { origin: "compose", namespace, name: project } as const;
+    const started: Line = {
+      tone: "idle",
+      text: t.releaseStarted(project),
+      link: [t.releases, applicationHref(id, "history")],
+    };
+    const onSubmit = () => {
+      setSubmitted(source);
+      show(started);
+    };
+    const work = planned.deploy({ removesOrphans, onSubmit });
+    onLeave.current = () => trackOperation(id, "deploy", project, work);
     try {
-      await planned.deploy({ removesOrphans });
-      show({ tone: "good", text: t.composeRuns(planned.projectRef.project), href: hrefOf?.(planned.projectRef) });
+      await work;
+      show({
+        tone: "good",
+        text: t.composeRuns(project),
+        link: projectRef ? undefined : [t.composeOpen, applicationHref(id)],
+      });
+    } catch (failure) {
+      setSubmitted(undefined);
+      throw failure;
     } finally {
+      onLeave.current = undefined;
       if (projectRef) setOpened(await open(projectRef));
     }
   };
@@ -82,7 +112,8 @@ function Editor({ projectRef, hrefOf, ...props }: EditorProps) {
     };
     const planned = await planDeployment(pasted, (each) => handleOf({ ...each, report, warn }));
     planned.warnings.forEach(warn);
-    if (planned.isNew && planned.risks.warn.length === 0) await deploy(planned, false);
+    if (planned.isNew && planned.previews.warn.risks.length + planned.overrides.length === 0)
+      await deploy(planned, false);
     else setPlan(planned);
   };
   const submit = (event: Event) => {
@@ -96,7 +127,10 @@ function Editor({ projectRef, hrefOf, ...props }: EditorProps) {
     <>
       <Outcome lines={lines} error={error} isBusy={isBusy} isReviewing={plan !== undefined} />
       {state?.hasDrifted && <Notice tone="busy">{t.composeDrifted}</Notice>}
-      {state && !state.stored && <Notice tone="idle">{t.composeNotStored}</Notice>}
+      {plan && !plan.isNew && !projectRef && (
+        <Notice tone="busy">{t.composeUpdates(plan.projectRef.project, plan.projectRef.namespace)}</Notice>
+      )}
+      {state && !state.stored && !plan?.isNew && <Notice tone="idle">{t.composeNotStored}</Notice>}
       {plan && (
         <Review
           plan={plan}
@@ -179,10 +213,16 @@ interface ReviewProps {
   readonly onCancel: () => void;
 }
 
-function Review({ plan: { stored, orphans, risks }, source, onApply, onCancel }: ReviewProps) {
+function Review({ plan: { stored, orphans, previews, overrides }, source, onApply, onCancel }: ReviewProps) {
   const [removesOrphans, setRemovesOrphans] = useState(false);
   const [confirmed, setConfirmed] = useState<readonly Risk[]>([]);
-  const shown = risks[removesOrphans ? "remove" : "warn"];
+  const { risks: shown, changes, restarts, starts, edits } = previews[removesOrphans ? "remove" : "warn"];
+  const facts = [
+    [t.composeRestarts, restarts],
+    [t.composeStarts, starts],
+    [t.composeReverts, edits.map(({ kind, name }) => `${kind}/${name}`)],
+    [t.composeOverrides, overrides],
+  ] as const;
   const isConfirmed = shown.every((risk) => confirmed.includes(risk));
   const toggle = (risk: Risk) =>
     setConfirmed(confirmed.includes(risk) ? confirmed.filter((each) => each !== risk) : [...confirmed, risk]);
@@ -208,6 +248,12 @@ function Review({ plan: { stored, orphans, risks }, source, onApply, onCancel }:
           </label>
         )}
       </div>
+      <Card title={t.composeEffect}>
+        <div class="form effect">
+          {facts.map(([describe, names]) => names.length > 0 && <p>{describe(names.join(", "))}</p>)}
+          {(changes.length > 0 || restarts.length + starts.length === 0) && <Changes changes={changes} />}
+        </div>
+      </Card>
       <div class="filling tall">
         <Difference before={textOf(stored ?? blank)} after={textOf(source)} />
       </div>
@@ -228,7 +274,9 @@ function Outcome({ lines, error, isBusy, isReviewing }: OutcomeProps) {
   useLayoutEffect(() => {
     if (isBusy || isReviewing || error || lines.length > 0) holder.current!.closest("main")!.scrollTo(0, 0);
   }, [isBusy]);
-  const { idle: steps = [], busy: warnings = [], good = [] } = Object.groupBy(lines, ({ tone }) => tone);
+  const { idle = [], busy: warnings = [], good = [] } = Object.groupBy(lines, ({ tone }) => tone);
+  const started = idle.find(({ link }) => link);
+  const progress = [...(started ? [] : [t.composeWorking]), ...idle.flatMap(({ text, link }) => (link ? [] : text))];
   return (
     <div class="outcome" ref={holder}>
       {error instanceof Error && ["ComposeError", "ReleaseError"].includes(error.name) ? (
@@ -236,14 +284,14 @@ function Outcome({ lines, error, isBusy, isReviewing }: OutcomeProps) {
       ) : (
         <ErrorNotice error={error} />
       )}
-      {[...good, ...warnings].map(({ tone, text, href }) => (
+      {[...good, ...(isBusy && started ? [started] : []), ...warnings].map(({ tone, text, link }) => (
         <Notice tone={tone}>
           <p>
-            {text} {href && <a href={href}>{t.composeOpen}</a>}
+            {text} {link && <a href={link[1]}>{link[0]}</a>}
           </p>
         </Notice>
       ))}
-      {isBusy && <Notice tone="idle">{[t.composeWorking, ...steps.map(({ text }) => text)].join(" · ")}</Notice>}
+      {isBusy && progress.length > 0 && <Notice tone="idle">{progress.join(" · ")}</Notice>}
     </div>
   );
 }
