@@ -123,6 +123,7 @@ export const tierRules: readonly Row[] = [
   ["test/e2e/etcd-robustness", "full", "binary", "etcd-robustness"],
   ["test/e2e/registry", "full", "binary", "registry"],
   ["test/monitoring/incidents", "full", "binary"],
+  ["test/releases/interruptions", "full", "binary", "docker"],
   ["test/releases/sequences", "full", "binary", "docker", "restic"],
   ["test/compose/sequences", "full", "binary", "docker", "docker-compose"],
   ["test/compose/{commands,nodes}", "full", "binary"],

@@ -31,6 +31,8 @@ export interface ProjectModel extends History<Version> {
   /** Whether the variable of `web` was changed with kubectl. */
   readonly isEdited: boolean;
   readonly migrationRuns: number;
+  /** By `Version.code`, the subject of the commit that its image was built from. */
+  readonly subjects: Readonly<Record<string, string>>;
   /** The variable of the application that `agent deploy` runs in the project's namespace. */
   readonly tool: History<string>;
 }
@@ -54,6 +56,8 @@ export interface Step {
 }
 
 export const isRejected = ({ code }: Version): boolean => /^(broken|unhealthy)/.test(code);
+
+export const subjectOf = ({ code, config }: Version): string => `${code} ${config}`;
 
 /** `fresh` has new code and configuration. */
 type Move = (model: ProjectModel, fresh: Version, random: SeededRandom) => Action;
@@ -107,16 +111,21 @@ export function generateSteps(seed: number): readonly Step[] {
   const all = [...projects.map((project) => ({ moves: [update], project })), ...ranked.sort((a, b) => a.rank - b.rank)];
   const first: Version = { code: "", config: "", database: "db", isProtected: true };
   const empty = { releases: [], abandoned: [] };
-  const initial = { ...empty, source: first, running: first, isEdited: false, migrationRuns: 0 };
+  const initial = { ...empty, source: first, running: first, isEdited: false, migrationRuns: 0, subjects: {} };
   const models = new Map<ProjectName, ProjectModel>();
   return all
     .flatMap(({ moves, project }) => moves.map((move) => ({ move, project })))
     .map(({ move, project }, index) => {
       const model = models.get(project) ?? { ...initial, tool: { ...empty, running: "" } };
       const action = move(model, { ...model.source, code: `code-${seed}-${index}`, config: `config-${index}` }, random);
-      const [next, exitCode] = predict(model, action);
+      const [next, exitCode] = predict(afterBuild(model, action), action);
       return { user: random.pick(users), project, action, exitCode, expected: new Map(models.set(project, next)) };
     });
+}
+
+function afterBuild(model: ProjectModel, action: Action): ProjectModel {
+  if (action.type !== "build" && !(action.type === "up" && action.builds)) return model;
+  return { ...model, subjects: { ...model.subjects, [action.source.code]: subjectOf(action.source) } };
 }
 
 function predict(model: ProjectModel, action: Action): readonly [ProjectModel, exitCode: 0 | 1] {

@@ -1,15 +1,21 @@
 /** Three servers with real containers. m1 and m2 can lose power, and all three can be replaced from a backup. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Client } from "#api/client/index.ts";
 import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { Cluster } from "./cluster.ts";
+import { eventually } from "./eventually.ts";
 import { testDirectory } from "./test-directory.ts";
 
 const newBootId = 'cat /proc/sys/kernel/random/uuid > "$0" && mount --bind "$0" /proc/sys/kernel/random/boot_id';
-/** In its own PID namespace, a node's processes and containers all die with the agent. Each start looks like a boot. */
+const restarts = 'while [ -e "$0.next" ]; do mv "$0.next" "$0.now"; sh "$0.now"; done';
+/**
+ * In its own PID namespace, a node's processes and containers all die with the agent, unless `killAgent` has left a
+ * script that restarts it. Each start looks like a boot.
+ */
 const bootCommand = (bootIdFile: string) => [
   ...["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"],
-  ...["sh", "-c", `${newBootId} && "$@"; exit`, bootIdFile],
+  ...["sh", "-c", `${newBootId} && "$@"; code=$?; ${restarts}; exit $code`, bootIdFile],
 ];
 
 export class Servers implements AsyncDisposable {
@@ -28,12 +34,18 @@ export class Servers implements AsyncDisposable {
     return this.#segment.machines[2]!.address;
   }
 
+  /** Acts as the administrator on m3. */
+  get client(): Client {
+    return this.#nodes[2]!.client;
+  }
+
   async start(startFirst = (first: Cluster) => first.start()): Promise<void> {
     const { machines } = this.#segment;
-    this.#nodes = machines.map(({ name, inside }) => {
+    this.#nodes = machines.map(({ name, address, inside }) => {
       const wrap = (command: readonly string[]) =>
         inside(command.includes("--bind") ? [...bootCommand(join(this.#directory, name)), ...command] : command);
       return new Cluster(["--node-name", name, "--log-level", "warn", "--node-lease-duration-seconds", "15"], {
+        address,
         bind: "0.0.0.0",
         wrap,
       });
@@ -68,9 +80,27 @@ export class Servers implements AsyncDisposable {
     await this.#waitForNodes();
   }
 
+  async findLeader(): Promise<number> {
+    const members = JSON.parse(await this.admin("member", "list", "-o", "json")) as { name: string; role: string }[];
+    const leader = members.find(({ role }) => role === "leader")!;
+    return this.#segment.machines.findIndex(({ name }) => name === leader.name);
+  }
+
+  /** Kills only the agent's process, with SIGKILL, and restarts it as a service manager would. Its containers keep running. */
+  async killAgent(index: number): Promise<void> {
+    const node = this.#nodes[index]!;
+    const startCount = () => node.output.split("is ready after").length;
+    const before = startCount();
+    const flags = ["--data-dir", node.dataDirectory, "--bind", node.bind, ...node.flags];
+    const command = [node.binary, index === 0 ? "up" : "join", ...flags].map(Bun.$.escape).join(" ");
+    writeFileSync(join(this.#directory, `${this.#segment.machines[index]!.name}.next`), `exec ${command}\n`);
+    process.kill(agentPidOf(node), "SIGKILL");
+    await eventually("the agent is ready again", async () => startCount() > before, 170_000, 100);
+  }
+
   /** Stops all agents gracefully, and boots their machines again. */
   async rebootAll(): Promise<void> {
-    for (const { agent } of this.#nodes) process.kill(firstChildOf(firstChildOf(agent!.pid)), "SIGTERM");
+    for (const node of this.#nodes) process.kill(agentPidOf(node), "SIGTERM");
     await Promise.all(this.#nodes.map(({ agent }) => agent!.exited));
     for (const machine of this.#segment.machines) {
       machine.reset();
@@ -109,11 +139,17 @@ export class Servers implements AsyncDisposable {
 
   async #powerOff(index: number): Promise<void> {
     const { agent, isUp } = this.#nodes[index]!;
-    if (agent && isUp) process.kill(firstChildOf(agent.pid), "SIGKILL");
+    if (agent && isUp) process.kill(childrenOf(agent.pid)[0]!, "SIGKILL");
     await agent?.exited;
     this.#segment.machines[index]!.reset();
   }
 }
 
-const firstChildOf = (pid: number): number =>
-  Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8"), 10);
+const childrenOf = (pid: number): readonly number[] =>
+  readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim().split(" ").map(Number);
+
+/** The shell also inherits the orphans of its PID namespace. */
+const agentPidOf = ({ agent }: Cluster): number =>
+  childrenOf(childrenOf(agent!.pid)[0]!).find((pid) =>
+    readFileSync(`/proc/${pid}/cmdline`, "utf8").includes("\0--bind\0"),
+  )!;
