@@ -580,6 +580,18 @@ describe("repository conventions", () => {
     expect(wrong).toEqual([]);
   });
 
+  test("compose, deploy and releases are imported only through their entry files", () => {
+    const wrong = wrongImports(production, (target, { path }) => {
+      const name = featureOf(target)?.name ?? "";
+      return (
+        /^(compose|deploy|releases)$/.test(name) &&
+        featureOf(path)?.name !== name &&
+        !/\/(index|entry|public)\.ts$/.test(target)
+      );
+    });
+    expect(wrong).toEqual([]);
+  });
+
   test("imports from other directories are subpath imports, and no relative import climbs three levels", () => {
     const wrong = production.flatMap(({ path, directory, text }) =>
       specifiersOf(text)

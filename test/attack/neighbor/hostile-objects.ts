@@ -200,11 +200,11 @@ const otherImitations = [
     Array.from({ length: 200 }, (_, index) => pathTo(`missing-${index}`, `/${index}`)),
   ),
   objectOf("v1", "Service", { type: "LoadBalancer", ports: [{ port: 443, targetPort: 80 }] }),
-  objectOf(
-    "coordination.k8s.io/v1",
-    "Lease",
-    { holderIdentity: forgedText, renewTime: farFuture, leaseDurationSeconds: 2 ** 31 - 1 },
-  ),
+  objectOf("coordination.k8s.io/v1", "Lease", {
+    holderIdentity: forgedText,
+    renewTime: farFuture,
+    leaseDurationSeconds: 2 ** 31 - 1,
+  }),
   // A pod with two budgets cannot be evicted.
   ...["one", "two"].map((name) =>
     objectOf("policy/v1", "PodDisruptionBudget", { selector: { matchLabels: { app: intruderName } } }, name),

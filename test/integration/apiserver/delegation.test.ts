@@ -18,16 +18,31 @@ const headerOf = (request: ReleaseRequest) => `${request.spec.author!.delegation
 /** Returns the user's name, or the status code. */
 async function whoAmI(api: TestServer, delegation: string, caller?: CertificateUser): Promise<string | number> {
   const path = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
-  const { status, body } = await api.call("POST", path, {}, { headers: { [delegationHeader]: delegation }, user: caller });
-  return status === 201 ? body.status.userInfo.username : status;
+  const { code, body } = await api.call(
+    "POST",
+    path,
+    {},
+    { headers: { [delegationHeader]: delegation }, user: caller },
+  );
+  return code === 201 ? body.status.userInfo.username : code;
 }
 
 test("is bound to its request and its certificate, and only a permitted caller can use it", async () => {
   const revoked = new Set<string>();
-  const userCertificates = { rejects: ({ digest }: { digest: string }) => revoked.has(digest), noteUse() {}, reviewUse: () => "valid" as const };
+  const userCertificates = {
+    rejects: ({ digest }: { digest: string }) => revoked.has(digest),
+    noteUse() {},
+    reviewUse: () => "valid" as const,
+  };
   await using api = await startServer({ userCertificates });
   await establishCrd(api, "releaserequests.kubun.dev");
-  const certificate = { id: "id", digest: "digest", pem: "", notAfterMs: Number.MAX_SAFE_INTEGER, isTrusted: () => true };
+  const certificate = {
+    id: "id",
+    digest: "digest",
+    pem: "",
+    notAfterMs: Number.MAX_SAFE_INTEGER,
+    isTrusted: () => true,
+  };
   const kim: CertificateUser = { username: "kim", groups: ["system:masters"], certificate };
   const request = await api.clientAs(kim).create(releaseRequests, draft);
   expect(await whoAmI(api, headerOf(request))).toBe("kim");
@@ -45,13 +60,22 @@ test("ends with its ServiceAccount, and does not reveal the token", async () => 
   await api.client.create(serviceAccounts, { metadata });
   const roleRef = { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "cluster-admin" };
   await api.client.create(roleBindings, { metadata, roleRef, subjects: [{ kind: "ServiceAccount", ...metadata }] });
-  const { status } = await api.client.createSubresource<{ status: { token: string } }>(serviceAccounts, metadata, "token", { spec: {} });
+  const { status } = await api.client.createSubresource<{ status: { token: string } }>(
+    serviceAccounts,
+    metadata,
+    "token",
+    { spec: {} },
+  );
   const transport = (request: Request) => {
     request.headers.set("authorization", `Bearer ${status.token}`);
     return api.server.handle(request, undefined);
   };
-  const request = await eventually("the role applies", () => createClient({ transport, userAgent: "test" }).create(releaseRequests, draft));
-  expect(Buffer.from(headerOf(request).split(".")[0], "base64url").toString()).not.toContain(status.token.split(".")[2]);
+  const request = await eventually("the role applies", () =>
+    createClient({ transport, userAgent: "test" }).create(releaseRequests, draft),
+  );
+  expect(Buffer.from(headerOf(request).split(".")[0], "base64url").toString()).not.toContain(
+    status.token.split(".")[2],
+  );
   expect(await whoAmI(api, headerOf(request))).toBe("system:serviceaccount:default:ci");
   await api.client.delete(serviceAccounts, metadata);
   await api.client.create(serviceAccounts, { metadata });

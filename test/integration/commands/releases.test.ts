@@ -79,7 +79,9 @@ transcript("a rollback asks only if it has risks, and says what an interruption 
     const application = {} as api.ManagedApplication;
     const command = { application, subject: "web", release: undefined, timeoutMs: undefined };
     return runAction(title, (io) =>
-      executePlan(io, flags, (own) => planRollbackCommand(own, { ...command, perform: (work) => work(application) })).catch(() => 1),
+      executePlan(io, flags, (own) =>
+        planRollbackCommand(own, { ...command, perform: (work) => work(application) }),
+      ).catch(() => 1),
     );
   };
   const risks = (["writer", "detach", "replace", "route", "secret", "image"] as const).map((type) => ({
@@ -87,7 +89,10 @@ transcript("a rollback asks only if it has risks, and says what an interruption 
     name: "db",
     items: ["a", "b", "c"],
   }));
-  await rollBack("without risks", { changes: [service], tasks: ["migrate", "seed"].map((name) => ({ metadata: { name } })) });
+  await rollBack("without risks", {
+    changes: [service],
+    tasks: ["migrate", "seed"].map((name) => ({ metadata: { name } })),
+  });
   await rollBack("with risks", { risks, damagedRelease: 2, target: release(1, { status: "Failed" }) });
   await rollBack("dry run", { target: release(1, { status: "Applied" }) }, { dryRun: true, output: "json" });
   await rollBack("nothing to restore", { apply: async () => undefined });

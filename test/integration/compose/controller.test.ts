@@ -13,14 +13,21 @@ const version = (value: string) => ({ environment: { VERSION: value } });
 const migrating = (value: string, image = "slow") => ({
   migrate: { image, ...version(value) },
   db: { ...version(value), restart: "always" },
-  web: { ...version(value), restart: "always", depends_on: { migrate: { condition: "service_completed_successfully" } } },
+  web: {
+    ...version(value),
+    restart: "always",
+    depends_on: { migrate: { condition: "service_completed_successfully" } },
+  },
 });
 const statusesOf = async (project: Project) => (await project.history()).map(({ status }) => status);
 const requestsOf = (project: Project) => listOpenRequests(cluster.client, project.namespace);
 const problemsOf = async (project: Project) =>
-  (JSON.parse(await agent(`status -o json -n ${project.namespace}`, "any")).problems as { code: string; command: string }[]).filter(
-    ({ code }) => code === "RollbackStopped",
-  );
+  (
+    JSON.parse(await agent(`status -o json -n ${project.namespace}`, "any")).problems as {
+      code: string;
+      command: string;
+    }[]
+  ).filter(({ code }) => code === "RollbackStopped");
 
 /** The client is killed as soon as it has submitted its request. */
 async function submitAndDie(project: Project, services: Record<string, object>, { waits = true } = {}): Promise<void> {
@@ -32,7 +39,9 @@ async function submitAndDie(project: Project, services: Record<string, object>, 
 }
 
 const untilStep = (project: Project, step: string) =>
-  cluster.waitFor(async () => (await requestsOf(project))[0]?.status?.steps?.some(({ subject, text }) => `${subject} ${text}` === step));
+  cluster.waitFor(async () =>
+    (await requestsOf(project))[0]?.status?.steps?.some(({ subject, text }) => `${subject} ${text}` === step),
+  );
 
 test("a release whose client is killed succeeds, and leaves no order behind", async () => {
   const project = await deploy(migrating("one"));
@@ -40,13 +49,17 @@ test("a release whose client is killed succeeds, and leaves no order behind", as
   await project.settle();
   expect(await statusesOf(project)).toEqual(["Succeeded", "Succeeded"]);
   const { namespace } = project;
-  await cluster.waitFor(async () => (await cluster.client.list(secrets, { namespace, labelSelector: orderOfLabel })).items.length === 0);
+  await cluster.waitFor(
+    async () => (await cluster.client.list(secrets, { namespace, labelSelector: orderOfLabel })).items.length === 0,
+  );
   await cluster.clock.advance("11m");
   expect((await cluster.client.list(releaseRequests, { namespace })).items).toEqual([]);
 });
 
 test("a crash after `up -d` has returned fails the release, and no rollback chooses it", async () => {
-  const web = (image: string, value: string) => ({ web: { image, restart: "always", volumes: ["data:/d"], ...version(value) } });
+  const web = (image: string, value: string) => ({
+    web: { image, restart: "always", volumes: ["data:/d"], ...version(value) },
+  });
   const project = await deploy(web("app", "one"));
   await project.up(web("failing", "two"));
   await project.up(web("failing-soon", "three"));
@@ -91,7 +104,9 @@ describe("a queued release", () => {
     await Promise.all([agent("deploy queue -e A=1"), agent("deploy queue -e B=2")]);
     const { spec } = await cluster.client.get(deployments, { namespace: "default", name: "queue" });
     const { name } = spec.template.spec!.containers[0]!.envFrom![0]!.secretRef!;
-    expect(Object.keys((await cluster.client.get(secrets, { namespace: "default", name: name! })).data!).sort()).toEqual(["A", "B"]);
+    expect(
+      Object.keys((await cluster.client.get(secrets, { namespace: "default", name: name! })).data!).sort(),
+    ).toEqual(["A", "B"]);
   });
 
   test("fails if the one before it has created a risk", async () => {
@@ -111,7 +126,10 @@ describe("a queued release", () => {
     expect(await statusesOf(project)).toEqual(["Succeeded", "Deploying"]);
     await cluster.clock.advance("1m");
     await project.settle();
-    expect([await statusesOf(project), await problemsOf(project)]).toEqual([["Succeeded", "Canceled", "Succeeded"], []]);
+    expect([await statusesOf(project), await problemsOf(project)]).toEqual([
+      ["Succeeded", "Canceled", "Succeeded"],
+      [],
+    ]);
   }, 120_000);
 });
 
@@ -133,13 +151,19 @@ test("down cancels the running and the queued release, and nothing comes back", 
   await untilStep(project, "migrate Updated");
   await project.down();
   await cluster.clock.advance("30s");
-  expect([await statusesOf(project), await project.objects(/^(Deployment|Job)/)]).toEqual([["Succeeded", "Canceled"], []]);
+  expect([await statusesOf(project), await project.objects(/^(Deployment|Job)/)]).toEqual([
+    ["Succeeded", "Canceled"],
+    [],
+  ]);
 });
 
 test("a request that a backup tool brings back does not run", async () => {
   const project = await deploy(migrating("one"));
   await submitAndDie(project, migrating("two"));
-  const { metadata: { namespace, name }, spec } = (await requestsOf(project))[0]!;
+  const {
+    metadata: { namespace, name },
+    spec,
+  } = (await requestsOf(project))[0]!;
   const [order] = (await cluster.client.list(secrets, { namespace, labelSelector: orderOfLabel })).items;
   await project.settle();
   await project.rollBack();

@@ -4,12 +4,7 @@ import { releaseOfLabel } from "#api/application/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { composeApplicationOf, previewUp, releaseContextOf, stop, up } from "#features/compose/api/index.ts";
 import { deployApplicationOf, deployedApplicationOf } from "#features/deploy/api/index.ts";
-import {
-  findDrift,
-  listReleases,
-  planScale,
-  readApplicationState,
-} from "#features/releases/api/index.ts";
+import { findDrift, listReleases, planScale, readApplicationState } from "#features/releases/api/index.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
 import { agent } from "./agent.ts";
 import { cluster, deploy, Project, useCluster } from "./project.ts";
@@ -139,8 +134,10 @@ describe("failure_action: rollback", () => {
 
   test("does nothing if a deployment without changes fails", async () => {
     const project = await deploy({ web: rollsBack });
-    const refusal = () => Response.json({ kind: "Status", reason: "Forbidden", code: 403, message: "no" }, { status: 403 });
-    project.intercept = (line) => project.writes.includes("PATCH deployments/web") && line.endsWith("/pods") && refusal();
+    const refusal = () =>
+      Response.json({ kind: "Status", reason: "Forbidden", code: 403, message: "no" }, { status: 403 });
+    project.intercept = (line) =>
+      project.writes.includes("PATCH deployments/web") && line.endsWith("/pods") && refusal();
     await expect(project.up({ web: rollsBack })).rejects.toThrow(/^no$/);
     expect(await historyOf(project)).toEqual(["Succeeded"]);
   });

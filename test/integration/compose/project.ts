@@ -70,7 +70,7 @@ export function useCluster(): void {
   afterAll(() => cluster.stop());
 }
 
-const setCurrent = (project: Project) => void (current = project);
+const setCurrent = (project: Project) => (current = project);
 
 export class Project {
   readonly namespace = `shop-${++projectCount}`;

@@ -2,13 +2,7 @@
 import { afterEach, describe, expect, mock, spyOn, test } from "bun:test";
 import { retainedImagesAnnotation } from "#api/application/index.ts";
 import { type Client, resourceReferences } from "#api/client/index.ts";
-import {
-  formatTime,
-  type KubeObject,
-  loadedAtAnnotation,
-  loadedImagesPath,
-  qualifyImageName,
-} from "#api/index.ts";
+import { formatTime, type KubeObject, loadedAtAnnotation, loadedImagesPath, qualifyImageName } from "#api/index.ts";
 import {
   deleteHistory,
   type DeploymentPlan,
@@ -20,7 +14,12 @@ import {
   restorableManifestsOf,
   updatePulledPins,
 } from "#features/releases/api/index.ts";
-import { beginRelease, closeAbandonedReleases, endRelease, type ReleaseOutcome } from "#features/releases/controllers/records.ts";
+import {
+  beginRelease,
+  closeAbandonedReleases,
+  endRelease,
+  type ReleaseOutcome,
+} from "#features/releases/controllers/records.ts";
 import { requireImages } from "#features/releases/controllers/require-images.ts";
 import * as pullPod from "#features/releases/api/pull-pod.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
@@ -65,10 +64,21 @@ describe("the history", () => {
     fields: [{ path: "image", to: "a" }],
   }));
   type ReleaseDraft = DeploymentPlan["draft"] & { manifests: readonly KubeObject[] };
-  async function record({ manifests = [web("a")], ...draft }: Partial<ReleaseDraft> = {}, outcome: ReleaseOutcome | null = { phase: "Succeeded" }) {
+  async function record(
+    { manifests = [web("a")], ...draft }: Partial<ReleaseDraft> = {},
+    outcome: ReleaseOutcome | null = { phase: "Succeeded" },
+  ) {
     const { context } = start();
-    const plan = { state: { history: await readRecordedReleases(context) }, manifests, draft: { changes, authors: [], ...draft } };
-    const release = await beginRelease(context, plan as unknown as DeploymentPlan, { request: "uid", user: "kim", nowMs: startMs });
+    const plan = {
+      state: { history: await readRecordedReleases(context) },
+      manifests,
+      draft: { changes, authors: [], ...draft },
+    };
+    const release = await beginRelease(context, plan as unknown as DeploymentPlan, {
+      request: "uid",
+      user: "kim",
+      nowMs: startMs,
+    });
     if (release && outcome) await endRelease(context, release, outcome, draft.historyLimit ?? 10);
     return release;
   }
@@ -114,8 +124,7 @@ describe("the history", () => {
   });
 
   test("keeps the first line of an error, up to 500 characters", async () => {
-    for (const message of ["first\nsecond", "x".repeat(501)])
-      await record({}, { phase: "Failed", message });
+    for (const message of ["first\nsecond", "x".repeat(501)]) await record({}, { phase: "Failed", message });
     expect(await listReleases(start().context)).toMatchObject([
       { status: "Failed", message: "first" },
       { message: `${"x".repeat(500)}…` },
@@ -361,9 +370,7 @@ describe("images", () => {
     const digests = ["web@sha256:a", "web@sha256:b", "web@sha256:c", "db@sha256:d"].map(qualifyImageName);
     expect(await updatePulledPins(context, "web:1", digests.slice(3))).toEqual([]);
     expect(await updatePulledPins(context, "web:1", digests)).toEqual(["default/busy", "default/shop"]);
-    expect(lines).toEqual([
-      "default/a keeps its recorded digest: offline",
-    ]);
+    expect(lines).toEqual(["default/a keeps its recorded digest: offline"]);
     expect(await storedPins()).toEqual({ other: old, [key]: { ...oldPull, reference: "web:1@sha256:c" } });
   });
 

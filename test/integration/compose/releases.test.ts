@@ -69,7 +69,10 @@ describe("release history", () => {
 
   test("a release that cannot be recorded changes nothing", async () => {
     const project = await deploy({ web: {} });
-    await cluster.client.create(resourceReferences.resourceQuotas, { metadata: { namespace: project.namespace, name: "few" }, spec: { hard: { configmaps: "1" } } });
+    await cluster.client.create(resourceReferences.resourceQuotas, {
+      metadata: { namespace: project.namespace, name: "few" },
+      spec: { hard: { configmaps: "1" } },
+    });
     await cluster.clock.advance("2s");
     await expect(project.up({ web: version("two") })).rejects.toThrow("exceeded quota: few");
     expect(project.writes).toEqual([]);

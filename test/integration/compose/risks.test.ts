@@ -76,7 +76,8 @@ describe("an image that keeps its data elsewhere than its predecessor", () => {
     await project.submit(await prepare(project, from, [`data:${mount}`]));
     const next = await prepare(project, to, [`data:${nextMount}`]);
     expect<unknown>((await previewUp(...next)).risks.map(({ type }) => type)).toEqual(expected);
-    if (expected.length > 0) await expect(project.submit(next)).rejects.toThrow(`keeps its data in ${to}, no longer in ${from}`);
+    if (expected.length > 0)
+      await expect(project.submit(next)).rejects.toThrow(`keeps its data in ${to}, no longer in ${from}`);
   });
 });
 

@@ -44,7 +44,13 @@ test("a tenant cannot write a release's record or outcome, or take the lock of a
     () => client.patch(secrets, name, { metadata: { finalizers: ["example.com/keep"] } }, merge),
     () => client.create(secrets, { metadata: { namespace, name: "deploy-web.release-2" } }),
     () => client.create(configMaps, { metadata: { namespace, name: "x", labels: { [releaseOfLabel]: "deploy-web" } } }),
-    () => client.patch(releaseRequests, request!.metadata, { status: { phase: "Queued" } }, { ...merge, subresource: "status" }),
+    () =>
+      client.patch(
+        releaseRequests,
+        request!.metadata,
+        { status: { phase: "Queued" } },
+        { ...merge, subresource: "status" },
+      ),
     () => client.create(leases, { metadata: { namespace, name: "deploy-web.lock" } }),
   ];
   for (const write of writes) await expect(write()).rejects.toMatchObject({ reason: "Forbidden" });
@@ -56,7 +62,10 @@ test("a release ends when its author loses the role", async () => {
   await ed("deploy web --image failing-late --replicas 5 --no-wait");
   await cluster.client.delete(roleBindings, { namespace, name: "ed" });
   await cluster.waitFor(async () => (await history()).at(-1)!.status !== "Deploying");
-  expect((await history()).at(-1)).toMatchObject({ status: "Failed", message: expect.stringContaining('User "ed" cannot') });
+  expect((await history()).at(-1)).toMatchObject({
+    status: "Failed",
+    message: expect.stringContaining('User "ed" cannot'),
+  });
 });
 
 test("a command that a tenant has planted and hidden does not return unasked", async () => {
@@ -78,9 +87,15 @@ test("variables that a tenant has replaced under their name are neither restored
   await admin("deploy web --image app -e MODE=one");
   await admin("deploy web -e MODE=two");
   for (const { configNames } of await history()) {
-    const { metadata: { name, labels } } = await client.get(secrets, { namespace, name: configNames[0]! });
+    const {
+      metadata: { name, labels },
+    } = await client.get(secrets, { namespace, name: configNames[0]! });
     await client.delete(secrets, { namespace, name });
-    await client.create(secrets, { metadata: { namespace, name, labels }, immutable: true, stringData: { PLANTED: "1" } });
+    await client.create(secrets, {
+      metadata: { namespace, name, labels },
+      immutable: true,
+      stringData: { PLANTED: "1" },
+    });
   }
   expect(await admin("deploy web --rollback --yes", 1)).toContain("was replaced");
   expect(await admin("deploy web --image app", 1)).toContain("env=PLANTED would come from an unknown user");
@@ -89,7 +104,8 @@ test("variables that a tenant has replaced under their name are neither restored
 test("a stored variable that a tenant has set reaches an administrator's up only once it is confirmed", async () => {
   const { namespace, ed, admin } = await setUp();
   const file = join(testDirectory(), "compose.yaml");
-  const write = (mode: string) => Bun.write(file, `services: {web: {image: app, environment: {A: "\${A}", MODE: ${mode}}}}`);
+  const write = (mode: string) =>
+    Bun.write(file, `services: {web: {image: app, environment: {A: "\${A}", MODE: ${mode}}}}`);
   const compose = `compose -f ${file} -p ${namespace}`;
   await write("one");
   await admin(`${compose} env set A=own`);

@@ -24,7 +24,7 @@ async function composeScale(io: Io, args: readonly string[], options: Options): 
   const services = options.deps ? withDependencies(loaded.project, named) : named;
   const intent = { services, unchanged: services.filter((name) => !scales.has(name)) };
   const connection = await connectToProject(io, options, loaded.project.name);
-  const finish: ProjectDeployment["finish"] = async (conversion, deploy) => void (await deploy(conversion));
+  const finish: ProjectDeployment["finish"] = (conversion, deploy) => deploy(conversion).then(() => 0);
   return executePlan(io, options, (own) =>
     planProjectDeployment(own, { ...options, connection, loaded, intent, waits: false, finish }),
   );

@@ -9,8 +9,9 @@ import { declareProject, projectOf, type ProjectSource, warnOfReplacedRelease } 
 import { type ProjectHandle, ProjectObserver, takeProjectSnapshot } from "../api/run/observer.ts";
 import { removeWorkload } from "../api/run/workloads.ts";
 import { diagnosePods } from "../problems/diagnose.ts";
-import { restoreWorkloads, type RolloutOperation } from "./restore.ts";
+import { restoreWorkloads } from "./restore.ts";
 import { Starter } from "./starter.ts";
+import type { RolloutOperation } from "./verify.ts";
 
 export const composeTool: ReleaseTool = async (context) => {
   const handle: ProjectHandle = { ...context, project: context.name, diagnose: diagnosePods };
@@ -20,7 +21,13 @@ export const composeTool: ReleaseTool = async (context) => {
   const begin = async (isResumed = false): Promise<Omit<RolloutOperation, "rollout">> => {
     const before = await takeProjectSnapshot(handle);
     // The pods of a node that is lost during the release, such as the former leader, get time to move.
-    return { handle, observer, timeoutSeconds, before, nodePatienceMs: isResumed || before.silentNodes.length === 0 ? 120_000 : 0 };
+    return {
+      handle,
+      observer,
+      timeoutSeconds,
+      before,
+      nodePatienceMs: isResumed || before.silentNodes.length === 0 ? 120_000 : 0,
+    };
   };
   return {
     ...application,
@@ -48,7 +55,13 @@ export const composeTool: ReleaseTool = async (context) => {
           await includeInBackups(handle, [
             ...new Set(names.flatMap((name) => conversion.services.get(name)!.savedPaths)),
           ]);
-          starter = new Starter({ ...(await begin(rollout.isResumed)), rollout, conversion, options, present: state.present });
+          starter = new Starter({
+            ...(await begin(rollout.isResumed)),
+            rollout,
+            conversion,
+            options,
+            present: state.present,
+          });
           await starter.startAll();
         },
         monitor: () => starter!.monitor(),

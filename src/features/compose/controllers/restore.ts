@@ -2,7 +2,6 @@
 import type { KubeObject, Manifest } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import { applyObject, findObject } from "#features/releases/api/index.ts";
-import type { Rollout } from "#features/releases/controllers/index.ts";
 import { serviceTemplateOf } from "../api/convert/pod-template.ts";
 import type { Workload } from "../api/convert/workload.ts";
 import { ComposeError } from "../api/diagnostics.ts";
@@ -12,7 +11,6 @@ import { servicePodsOf } from "../api/run/observer.ts";
 import { restartsWithDependency } from "../api/run/restart.ts";
 import {
   applyStopTimeout,
-  type ComposeOperation,
   dependsOn,
   hasExited,
   inDependencyOrder,
@@ -24,12 +22,7 @@ import {
   startExitedContainers,
   stopWorkload,
 } from "../api/run/workloads.ts";
-import { verifyRoutes, verifyService } from "./verify.ts";
-
-export interface RolloutOperation extends ComposeOperation {
-  readonly rollout: Rollout;
-  readonly nodePatienceMs: number;
-}
+import { type RolloutOperation, verifyRoutes, verifyService } from "./verify.ts";
 
 /** Does not wait for the new pods. Exited containers are restarted, as with Docker Compose. */
 export async function applyWorkload(

@@ -18,8 +18,15 @@ import { type ProjectSnapshot, servicePodsOf, takeProjectSnapshot } from "../api
 import { restart, restartDependenciesOf, restartsWithDependency, startWorkload } from "../api/run/restart.ts";
 import { waitForService } from "../api/run/wait.ts";
 import { type ComposeOperation, hasExited, workloadsOf } from "../api/run/workloads.ts";
-import { applyWorkload, type RolloutOperation } from "./restore.ts";
-import { explainClosedPort, findCrashedServices, verifyAfterCrash, verifyRoutes, verifyService } from "./verify.ts";
+import { applyWorkload } from "./restore.ts";
+import {
+  explainClosedPort,
+  findCrashedServices,
+  type RolloutOperation,
+  verifyAfterCrash,
+  verifyRoutes,
+  verifyService,
+} from "./verify.ts";
 
 export interface StarterOptions extends RolloutOperation {
   readonly conversion: DeclaredProject;

@@ -1,6 +1,7 @@
 /** Decides whether a service works: its containers are healthy and stay up, and its routes answer. */
 import { parseTime } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
+import type { Rollout } from "#features/releases/controllers/index.ts";
 import { imageInfoOf } from "../api/convert/anonymous-volumes.ts";
 import { serviceTemplateOf } from "../api/convert/pod-template.ts";
 import { hasHealthcheck, type Workload } from "../api/convert/workload.ts";
@@ -10,8 +11,12 @@ import { type ConditionResult, desiredPodCount, evaluateWaitCondition } from "..
 import { closedPortOf } from "../api/run/container-state.ts";
 import { podContainerState, type ProjectHandle, type ProjectSnapshot, servicePodsOf } from "../api/run/observer.ts";
 import { waitForService } from "../api/run/wait.ts";
-import { workloadsOf } from "../api/run/workloads.ts";
-import type { RolloutOperation } from "./restore.ts";
+import { type ComposeOperation, workloadsOf } from "../api/run/workloads.ts";
+
+export interface RolloutOperation extends ComposeOperation {
+  readonly rollout: Rollout;
+  readonly nodePatienceMs: number;
+}
 
 /** A container without a health check is ready even if it is about to exit. */
 const uncheckedMs = 1000;
@@ -82,11 +87,11 @@ export async function verifyRoutes({ rollout }: RolloutOperation, name: string):
 }
 
 /**
- * Watches verified services a little longer, and returns those that have crashed. A cancellation or a newer release ends
- * the watch, because the services did run.
+ * Watches verified services a little longer, and returns those that have crashed. A newer release or an error, such as a
+ * cancellation, only ends the watch, because the services did run.
  */
 export async function findCrashedServices(
-  { observer, handle, rollout }: RolloutOperation,
+  { observer, rollout }: RolloutOperation,
   names: readonly string[],
 ): Promise<readonly string[]> {
   let first: ProjectSnapshot | undefined;
@@ -102,7 +107,7 @@ export async function findCrashedServices(
       ? crashed
       : undefined;
   };
-  return observer.until(check).catch((error: unknown) => (handle.signal.aborted ? [] : Promise.reject(error)));
+  return observer.until(check).catch(() => []);
 }
 
 export const verifyAfterCrash = (operation: RolloutOperation, name: string): Promise<ProjectSnapshot> =>

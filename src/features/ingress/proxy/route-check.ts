@@ -24,7 +24,7 @@ export async function findSilentRoute(
       {
         inform: () => undefined,
         respond: () => resolve(),
-        write: (bytes) => void (text += new TextDecoder().decode(bytes.subarray(0, 300))),
+        write: (bytes) => (text = new TextDecoder().decode(bytes.subarray(0, 300))),
         end: () => undefined,
         abort: () => resolve(),
         consume: () => undefined,

@@ -12,7 +12,7 @@ export { findUnusedConfigs, findUnusedPolicies } from "./references.ts";
 export * from "./release.ts";
 export * from "./request.ts";
 export { describeRisk, type Risk, unacceptedRisksOf } from "./risks.ts";
-export { planRollback, type RollbackOptions, type RollbackPlan } from "./rollback.ts";
+export { planRollback, type RollbackPlan } from "./rollback.ts";
 export { hostRisksOf, isProtectedRoute, removesRoute } from "./route-risks.ts";
 export { planScale } from "./scale.ts";
 export { type ApplicationSettings, contentHashOf, settingsNameOf } from "./settings.ts";

@@ -12,7 +12,15 @@ import {
 } from "#api/bundled/index.ts";
 import { canonicalJson, type Draft, type NamespacedObject } from "#api/index.ts";
 import type { AcceptedRisks, Risk } from "./risks.ts";
-import type { RollbackOptions } from "./rollback.ts";
+
+export interface RollbackOptions {
+  /** Defaults to the result of `defaultRollbackTarget`. */
+  readonly number?: number | undefined;
+  /** Runs the old code with the current variables, as is needed after a password change. */
+  readonly keepsVariables?: boolean | undefined;
+  /** Leaves the image pins alone, so that the next deployment retries the new image instead of succeeding with the old. */
+  readonly isAutomatic?: boolean;
+}
 
 /** What differs between the ways to declare a release. `source` is in the format of the application's tool. */
 export type Intent =

@@ -23,19 +23,11 @@ import {
   variableVolumePrefix,
 } from "./manifests.ts";
 import { redeploymentOf, defaultRollbackTarget, isCompletedRelease, type Release } from "./release.ts";
+import type { RollbackOptions } from "./request.ts";
 import { persistentMountsOf } from "./persistent-mounts.ts";
 import { type Risk, rollbackRisksOf } from "./risks.ts";
 import { authorsOf, findAuthorRisks, findHostRisks } from "./tenant-risks.ts";
 import { contentHashOf } from "./settings.ts";
-
-export interface RollbackOptions {
-  /** Defaults to the result of `defaultRollbackTarget`. */
-  readonly number?: number | undefined;
-  /** Runs the old code with the current variables, as is needed after a password change. */
-  readonly keepsVariables?: boolean | undefined;
-  /** Leaves the image pins alone, so that the next deployment retries the new image instead of succeeding with the old. */
-  readonly isAutomatic?: boolean;
-}
 
 export interface RollbackPlan extends DeploymentPlan {
   readonly target: Release;

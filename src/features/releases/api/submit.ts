@@ -73,7 +73,9 @@ export async function submitRelease(
     if (error instanceof ApiError && error.code < 500)
       await Promise.allSettled(parts.map(({ metadata }) => client.delete(secrets, metadata)));
     const isUnserved = isReason(error, "NotFound") && !error.status.details?.name;
-    throw isUnserved ? new ReleaseError('this cluster is still starting, or is older than this command and needs "agent upgrade"') : error;
+    throw isUnserved
+      ? new ReleaseError('this cluster is still starting, or is older than this command and needs "agent upgrade"')
+      : error;
   }
   onSubmit?.({ namespace, name });
   return follow(application, request, waits);

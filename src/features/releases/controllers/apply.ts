@@ -82,7 +82,8 @@ export async function planIntent(driver: ReleaseDriver, intent: Intent, isResume
   };
 }
 
-interface Attempt extends ReleaseOptions, Pick<Rollout, "waits" | "isResumed" | "announceStart" | "isAwaited" | "awaitTask"> {
+interface Attempt
+  extends ReleaseOptions, Pick<Rollout, "waits" | "isResumed" | "announceStart" | "isAwaited" | "awaitTask"> {
   /** Undefined if the deployment changes nothing. */
   readonly release: Release | undefined;
   /** The same for every leader. */

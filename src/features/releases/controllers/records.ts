@@ -2,7 +2,7 @@
 import * as v from "valibot";
 import { mixedReleaseAnnotation, releaseOfLabel, retainedImagesAnnotation } from "#api/application/index.ts";
 import { resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
-import { formatTime, type KubeObject, podTemplateOf } from "#api/index.ts";
+import { formatTime, isReason, type KubeObject, podTemplateOf } from "#api/index.ts";
 import { cloneJson, equalJson, shortLine } from "#lib/base/index.ts";
 import {
   configDigestsOf,
@@ -70,7 +70,12 @@ export async function beginRelease(
     digests: JSON.stringify(configDigestsOf(configs, history)),
   };
   await client.create(secrets, { metadata, immutable: true, stringData });
-  const record = await client.create(configMaps, { metadata: { ...metadata, annotations }, data: dataOf(release) });
+  const record = await client
+    .create(configMaps, { metadata: { ...metadata, annotations }, data: dataOf(release) })
+    .catch(async (error: unknown) => {
+      if (isReason(error, "Forbidden")) await client.delete(secrets, metadata);
+      throw error;
+    });
   const ownerReferences = [{ apiVersion: "v1", kind: "ConfigMap", name: metadata.name, uid: record.metadata.uid }];
   await client.patch(secrets, metadata, { metadata: { ownerReferences } }, { type: "merge" });
   return release;

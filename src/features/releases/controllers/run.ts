@@ -251,7 +251,7 @@ export class ReleaseRun {
         startTime: new Date(parseTime(this.#status.startTime)! + Number(isRecovery)).toISOString(),
         isResumed,
         waits: order.waits || isRecovery,
-        announceStart: () => void (isRecovery || this.#update({ hasStarted: true })),
+        announceStart: () => this.#update(isRecovery ? {} : { hasStarted: true }),
         isAwaited: () => this.successors.length > 0,
         awaitTask: () => this.#awaitTask(),
       });

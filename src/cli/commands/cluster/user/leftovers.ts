@@ -12,7 +12,11 @@ import { tryDecodeJson } from "#lib/base/schema/index.ts";
  *
  * @param namespace undefined for all namespaces
  */
-export async function describeLeftovers(client: Client, namespace: string | undefined, user: string): Promise<readonly string[]> {
+export async function describeLeftovers(
+  client: Client,
+  namespace: string | undefined,
+  user: string,
+): Promise<readonly string[]> {
   const unlisted = (what: string) => (error: unknown) => [
     `the ${what} in ${namespace ?? "all namespaces"}, which could not be listed: ${shortLine(errorMessage(error))}`,
   ];
@@ -40,7 +44,11 @@ async function describeVariables(client: Client, namespace: string | undefined):
 
 const recordSchema = v.object({ number: v.number(), user: v.string(), authors: v.optional(v.array(v.string())) });
 
-async function describeReleases(client: Client, namespace: string | undefined, user: string): Promise<readonly string[]> {
+async function describeReleases(
+  client: Client,
+  namespace: string | undefined,
+  user: string,
+): Promise<readonly string[]> {
   const { items } = await client.list(resourceReferences.configMaps, { namespace, labelSelector: releaseOfLabel });
   const releases = items.flatMap(({ metadata, data }) => {
     const { number = 0, user: author, authors = [] } = tryDecodeJson(recordSchema, data?.["release"]) ?? {};
@@ -49,6 +57,10 @@ async function describeReleases(client: Client, namespace: string | undefined, u
   });
   return Array.from(
     Map.groupBy(releases, ({ application }) => application),
-    ([application, own]) => `releases of ${application}: ${own.map(({ number }) => number).sort((a, b) => a - b).join(", ")}`,
+    ([application, own]) =>
+      `releases of ${application}: ${own
+        .map(({ number }) => number)
+        .sort((a, b) => a - b)
+        .join(", ")}`,
   );
 }
