@@ -28,14 +28,13 @@ type Recognizer = (difference: Omit<ComposeDifference, "entry">, comparison: Com
 
 /** Keyed by the bold beginning of the entry. */
 export const knownDifferenceMatchers: Readonly<Record<string, Recognizer>> = {
-  "A restarted container loses changes to its file system": ({ item, docker = "", kubun = "" }) =>
-    item === "/tmp" && docker.endsWith(kubun),
-
   "A stopped service has no container.": ({ item, kubun }) => item === "exit code" && kubun === "null",
 
   "A small read-only file is copied.": ({ service, item, kubun }, { step, hasSucceeded, before, ...now }) => {
     const old = before.kubun[`${service} configuration`];
-    if (item === "is new") return kubun === "true" && old !== now.kubun[`${service} configuration`];
+    const isEdited = old !== now.kubun[`${service} configuration`];
+    if (item === "is new") return kubun === "true" && isEdited;
+    if (["/tmp", "events", "order"].includes(item)) return service === "web" && isEdited && verbOf(step) === "up";
     return item === "configuration" && kubun === old && !(hasSucceeded && readsFilesOf(step, service));
   },
 
@@ -59,6 +58,8 @@ export const incomparableSteps: Readonly<
 export const isRunning = (observation: ObservedProjectState, service: string): boolean =>
   observation[`${service} state`]?.startsWith("running") ?? false;
 
+const verbOf = (step: ComposeTestStep): string => (step.type === "command" ? step.words[0]! : step.type);
+
 function readsFilesOf(step: ComposeTestStep, service: string): boolean {
   if (step.type !== "command" || step.words.includes("--no-recreate")) return false;
   const [verb, ...rest] = step.words;
@@ -69,8 +70,10 @@ function readsFilesOf(step: ComposeTestStep, service: string): boolean {
 export function composeDifferencesOf(comparison: ComposeComparison): readonly ComposeDifference[] {
   const docker = comparable(comparison.docker, comparison.before.docker);
   const kubun = comparable(comparison.kubun, comparison.before.kubun);
+  // Docker Compose restarts services in no particular order, unless they depend on each other with `restart: true`.
+  const isDefined = (key: string): boolean => key !== "web order" || verbOf(comparison.step) !== "restart";
   return Object.keys({ ...docker, ...kubun })
-    .filter((key) => docker[key] !== kubun[key])
+    .filter((key) => isDefined(key) && docker[key] !== kubun[key])
     .map((key) => {
       const [service = "", ...words] = key.split(" ");
       const difference = { service, item: words.join(" "), docker: docker[key], kubun: kubun[key] };

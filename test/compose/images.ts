@@ -72,14 +72,15 @@ export async function writeImages(directory: string): Promise<string> {
 
 /**
  * Writes an archive of two busybox images, and returns its path. `server:1` serves `$VERSION` on port 80, and exits with
- * 3 on SIGUSR1. `stateful:1` also has the `VOLUME` /data.
+ * 3 on SIGUSR1. It logs its starts and stops to /tmp/events. `stateful:1` also has the `VOLUME` /data.
  */
 export async function writeBusyboxImages(directory: string): Promise<string> {
   const layer = await busyboxTar();
   const hex = Bun.SHA256.hash(layer, "hex");
   await Bun.write(join(directory, "content", `${hex}.tar`), layer);
-  const script = `trap 'exit 0' TERM; trap 'exit 3' USR1; trap 'touch /tmp/reloaded' HUP
-mkdir -p /tmp/www; echo "$VERSION" > /tmp/www/index.html; cat /proc/sys/kernel/random/uuid > /tmp/instance
+  const script = `note() { read -r now _ < /proc/uptime; echo "$1@$now" >> /tmp/events; }
+trap 'note stop; exit 0' TERM; trap 'exit 3' USR1; trap 'touch /tmp/reloaded' HUP
+note start; mkdir -p /tmp/www; echo "$VERSION" > /tmp/www/index.html; cat /proc/sys/kernel/random/uuid > /tmp/instance
 httpd -p 80 -h /tmp/www; while :; do sleep 3600 & wait; done`;
   const config = { Env: ["PATH=/bin"], Cmd: ["sh", "-c", script] };
   return writeArchive(directory, [hex], { "server:1": config, "stateful:1": { ...config, Volumes: { "/data": {} } } });

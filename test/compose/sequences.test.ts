@@ -1,6 +1,7 @@
 /**
  * Runs generated sequences of edits, commands, crashes and reboots under both Docker Compose and kubun. After each step,
- * the exit codes, states, answers and surviving data must be the same, apart from the documented differences.
+ * the exit codes, states, answers, surviving files and the order of stops and starts must be the same, apart from the
+ * documented differences.
  *
  *     KUBUN_SEED=7 npm run test:long -- test/compose/sequences.test.ts
  */
@@ -118,6 +119,9 @@ async function compareSequence(steps: readonly ComposeTestStep[], subjects: Subj
       await advance({ type: "command", words: ["-p", subjects.kubun.project, "stop", ...divergent] });
     if (index === 1)
       expect(longRunningServices.filter((name) => isRunning(before.kubun, name))).toEqual([...longRunningServices]);
+    // `up` replaces a container whose copied file was edited.
+    if (before.docker["web /tmp"] !== before.kubun["web /tmp"])
+      await Promise.all([subjects.docker.unmark("web"), subjects.kubun.unmark("web")]);
     const name = `step-${String(index).padStart(2, "0")}`;
     await Promise.all([subjects.docker.mark(name, before.docker), subjects.kubun.mark(name, before.kubun)]);
   }

@@ -21,7 +21,7 @@ export interface RebootableComposeEngine extends ComposeEngine {
 const directories = "/named /anonymous /data /tmp";
 
 const inspection = `echo "instance=$(cat /tmp/instance)"; echo "version=$VERSION"
-echo "configuration=$(cat /etc/web.conf)"; echo migrations=$(cat /named/migrations)
+echo "configuration=$(cat /etc/web.conf)"; echo migrations=$(cat /named/migrations); echo events=$(cat /tmp/events)
 for directory in ${directories}; do echo "$directory="$(ls $directory | grep step-); done
 for peer; do echo "answer of $peer=$(timeout 2 wget -q -O - $peer)"; done`;
 
@@ -31,6 +31,8 @@ export class ProjectUnderTest {
   readonly project: string;
   readonly #engine: RebootableComposeEngine;
   readonly #directory: string;
+  /** A power cut stops no container, but a restart of dockerd does. True until no log has events from that time. */
+  #hasRebooted = false;
 
   constructor(engine: RebootableComposeEngine, directory: string) {
     this.project = basename(directory);
@@ -50,6 +52,7 @@ export class ProjectUnderTest {
       this.output = stdout + stderr;
       return code;
     }
+    this.#hasRebooted ||= step.type === "reboot";
     if (step.type === "reboot") await this.#engine.reboot();
     else if (step.type === "crash") await this.#crash(step.service);
     else for (const [name, text] of Object.entries(step.files)) writeFileSync(join(this.#directory, name), text);
@@ -73,18 +76,36 @@ export class ProjectUnderTest {
       if (code !== 0 || stdout.startsWith("instance=\n")) return undefined;
       for (const [, key, value] of stdout.matchAll(/^(.*?)=(.*)$/gm)) observed[`${service} ${key}`] = value!;
     }
+    const events = running.flatMap((service) => eventsOf(service, observed[`${service} events`]));
+    const orderOf = (...services: readonly string[]): string =>
+      events
+        .filter(({ service }) => !this.#hasRebooted && services.includes(service))
+        .toSorted((a, b) => a.seconds - b.seconds)
+        .map(({ service, verb }) => `${service} ${verb}`)
+        .join(", ");
+    for (const service of running) observed[`${service} events`] = orderOf(service);
+    if (running.includes("web")) observed["web order"] = orderOf("web", "db");
     const url = `http://127.0.0.1:${this.#engine.env["PORT"]}/`;
     observed["web published"] = (await run(["curl", "-fs", "-m", "1", "--noproxy", "*", url])).stdout.trim();
     return observed;
   }
 
-  /** Writes a file into each directory of the running services, so that later steps show what survives. */
+  /** Writes a file into each directory of the running services, and empties their event logs. */
   async mark(name: string, observed: ObservedProjectState): Promise<void> {
-    const script = `for directory in ${directories}; do [ ! -d $directory ] || touch $directory/${name}; done`;
+    const script = `for directory in ${directories}; do [ ! -d $directory ] || touch $directory/${name}; done
+: > /tmp/events`;
+    this.#hasRebooted &&= !longRunningServices.every(
+      (each) => observed[`${each} instance`] || !observed[`${each} state`],
+    );
     for (const service of longRunningServices.filter((each) => observed[`${each} instance`])) {
       const { code, stderr } = await this.#shell(service, script);
       if (code !== 0) throw new Error(`cannot write to ${service}: ${stderr}`);
     }
+  }
+
+  /** Removes the marks from the service's writable layer. */
+  async unmark(service: string): Promise<void> {
+    await this.#shell(service, "rm -f /tmp/step-*");
   }
 
   async #crash(service: string): Promise<void> {
@@ -122,6 +143,9 @@ export class ProjectUnderTest {
     return run([...this.#engine.command, ...words], { cwd: this.#directory, env: this.#engine.env, timeoutMs: 90_000 });
   }
 }
+
+const eventsOf = (service: string, log = "") =>
+  Array.from(log.matchAll(/(\w+)@(\S+)/g), ([, verb, seconds]) => ({ service, verb, seconds: Number(seconds) }));
 
 interface Row {
   readonly Service: string;
