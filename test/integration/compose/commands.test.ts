@@ -89,11 +89,11 @@ test("a dry run lists new volumes", async () => {
   expect(await agent(`${compose} up --dry-run`)).toContain("No changes.");
 });
 
-test("an interrupted up or rollback says how to continue", async () => {
+test("an interrupted up or rollback says that its release continues, and how to cancel it", async () => {
   const interrupt = (line: string) => {
     const controller = new AbortController();
     const transport = async (request: Request) => {
-      if (request.method === "PATCH" && /deployments(?!.*dryRun)/.test(request.url)) controller.abort();
+      if (request.url.includes("/releaserequests/")) controller.abort();
       request.signal.throwIfAborted();
       return cluster.fetch(request);
     };
@@ -101,8 +101,12 @@ test("an interrupted up or rollback says how to continue", async () => {
   };
   await agent(`${writeProject("halted", { image: "app" })} up -d`);
   const compose = writeProject("halted", { image: "app:2" });
-  expect(await interrupt(`${compose} up -d`)).toContain("may be partly applied");
-  expect(await interrupt(`${compose} rollback 1`)).toContain("roll back to release 1 again");
+  for (const line of ["up -d", "rollback 1"]) {
+    const [, command] = /The release continues .* run "(?:sudo )?agent (.*)"/.exec(
+      await interrupt(`${compose} ${line}`),
+    )!;
+    expect(await agent(command!)).toContain("deleted");
+  }
 });
 
 test("a build refuses stored variables before it starts the builder", async () => {

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { releaseOfLabel } from "#api/application/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
-import { composeApplicationOf, previewUp, releaseContextOf, stop, up } from "#features/compose/api/index.ts";
+import { composeApplicationOf, previewUp, releaseContextOf, stop } from "#features/compose/api/index.ts";
 import { deployApplicationOf, deployedApplicationOf } from "#features/deploy/api/index.ts";
 import { findDrift, listReleases, planScale, readApplicationState } from "#features/releases/api/index.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
@@ -61,14 +61,19 @@ describe("a manual edit", () => {
 
   test("during a deployment makes it fail", async () => {
     const project = await deploy({ web: {}, worker: { depends_on: ["web"] } });
-    const [handle, ...rest] = await project.prepare({ web: version("two"), worker: { depends_on: ["web"] } });
-    const patch: typeof handle.client.patch = async (resource, name, body, options) => {
-      if (name.name === "worker" && resource.kind === "Deployment" && !options.dryRun)
-        await edit(project, "set env deploy/web MODE=debug");
-      return handle.client.patch(resource, name, body, options);
+    const patch = { spec: { minReadySeconds: 1 } };
+    project.intercept = async (line) => {
+      if (line === "PATCH deployments/worker" && project.writes.includes(line))
+        await cluster.client.patch(
+          resourceReferences.deployments,
+          { namespace: project.namespace, name: "web" },
+          patch,
+          { type: "merge" },
+        );
+      return false;
     };
-    await expect(up({ ...handle, client: { ...handle.client, patch } }, ...rest)).rejects.toThrow(
-      "Deployment/web (env.MODE) changed",
+    await expect(project.up({ web: version("two"), worker: { depends_on: ["web"] } }, { waits: true })).rejects.toThrow(
+      "Deployment/web (minReadySeconds) changed",
     );
     expect(await historyOf(project)).toEqual(["Succeeded", "Failed"]);
   });
@@ -180,7 +185,7 @@ test("a rollback can run the old code with the current variables", async () => {
   await project.up({ web: { ...version("two"), environment: { PASSWORD: "new" } } });
   const plan = await project.planRollback({ keepsVariables: true });
   expect(plan.risks).toEqual([{ type: "secret", name: "web", items: ["GONE"] }]);
-  await project.rollBack({ number: plan.target.number }, plan.risks);
+  await project.rollBack({ keepsVariables: true }, plan.risks);
   const [{ args, envFrom } = {}] = await containersOf(project);
   const { data } = await cluster.client.get(secrets, {
     namespace: project.namespace,

@@ -1,7 +1,8 @@
 /** A Compose project on a simulated node. Each project has its own namespace. */
 import { diagnosePods } from "#features/compose/problems/diagnose.ts";
 import { afterAll, beforeAll, spyOn } from "bun:test";
-import { createClient, ensureNamespace, errorFromResponse, resourceReferences } from "#api/client/index.ts";
+import { createClient, ensureNamespace, resourceReferences } from "#api/client/index.ts";
+import { ApiError } from "#api/index.ts";
 import { Delegations } from "#apiserver/authn/delegation.ts";
 import { type Cluster, startCluster } from "#cmd/library/node.ts";
 import {
@@ -44,8 +45,8 @@ export function useCluster(): void {
   beforeAll(async () => {
     // The leader's requests for a release are observed like the client's own.
     spy = spyOn(Delegations.prototype, "assume").mockImplementation(async function (this: Delegations, context) {
-      const response = current?.observe(context.request);
-      if (response) throw await errorFromResponse(response);
+      const response = await current?.observe(context.request);
+      if (response) throw new ApiError({ ...((await response.json()) as ApiError["status"]), code: response.status });
       return assume.call(this, context);
     });
     cluster = await startCluster({
@@ -83,9 +84,9 @@ export class Project {
   /** The `x-kubun` settings of the volume `data`. */
   dataSettings: object | undefined;
   envFile = "";
-  intercept: (line: string) => Response | false = () => false;
+  intercept: (line: string) => Response | false | Promise<Response | false> = () => false;
 
-  observe({ method, url }: Request): Response | false {
+  observe({ method, url }: Request) {
     const line = `${method} ${new URL(url).pathname.split("/").slice(-2).join("/")}`;
     if (method !== "GET" && !/dryRun|\/pods|selfsubject/.test(url)) this.writes.push(line);
     return this.intercept(line);
@@ -100,7 +101,7 @@ export class Project {
     let polls = 0;
     const transport = async (request: Request) => {
       const isRequest = /releaserequests|release-order-of/.test(request.url + (await request.clone().text()));
-      const response = (!isRequest && this.observe(request)) || (await cluster.fetch(request));
+      const response = (!isRequest && (await this.observe(request))) || (await cluster.fetch(request));
       // Admission would wait on the paused clock for the new namespace's ServiceAccount.
       if (request.method === "POST" && request.url.endsWith("/namespaces")) await cluster.clock.advance("1s");
       return response;

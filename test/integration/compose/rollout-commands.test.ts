@@ -27,10 +27,10 @@ describe("agent deploy", () => {
     expect(await agent("deploy shop --rollback 2 --yes", 1)).toContain("which was deleted");
   });
 
-  test("a release with --no-wait has succeeded only once a deployment has observed it", async () => {
+  test("a release with --no-wait is verified without its client", async () => {
     await agent("deploy quick --image app --no-wait");
-    expect(await agent("deploy quick --history")).toMatch(/\n1 .* Applied /);
-    await agent("deploy quick --image app");
+    expect(await agent("deploy quick --history")).toMatch(/\n1 .* Deploying /);
+    await cluster.clock.advance("20s");
     expect(await agent("deploy quick --history")).toMatch(/\n1 .* Succeeded /);
   });
 

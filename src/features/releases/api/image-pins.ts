@@ -306,7 +306,7 @@ async function findDigestProblem(
  *
  * @throws ReleaseError if the image cannot be pulled
  */
-export async function pinImage(context: ReleaseContext, name: string, options: PullOptions): Promise<string> {
+export async function pinImage(context: ReleaseContext, name: string, options: PullOptions = {}): Promise<string> {
   const pins = await ImagePins.read(context);
   await deletePullPods(context);
   const isUpdate = options.policy === "Always";
