@@ -276,7 +276,7 @@ test("a release that was canceled is not shown as interrupted", async () => {
     metadata: { name: "r", labels: { "kubun.dev/release-of": "compose-shop" } },
     data: { release: JSON.stringify({ ...release, configNames: [] }) },
   });
-  await cluster.shows(`Release 1 by ${admin.username}: Canceled`);
+  await cluster.shows("Release 1 by ed: Canceled");
 });
 
 test("a Deployment that a release creates is not also recorded as a rollout", async () => {
