@@ -105,10 +105,13 @@ export function declaredObjectsOf(state: ApplicationState): readonly DeclaredObj
   const live = releaseManifestsOf(state.present);
   const newestFirst = state.history.toReversed();
   return live.map((found) => {
-    const candidates = newestFirst.flatMap(({ release, manifests = [] }) =>
-      manifests.filter((each) => kindNameKey(each) === kindNameKey(found)).map((manifest) => ({ release, manifest })),
-    );
-    const editsOf = ({ manifest }: { readonly manifest: KubeObject }) => findEdits([manifest], state);
+    const candidates = newestFirst.flatMap(({ release, manifests }) => {
+      const manifest = manifests && findObject(manifests, found);
+      return manifest ? { release, manifest } : [];
+    });
+    const edits = new Map<KubeObject, readonly ReleaseChange[]>();
+    const editsOf = ({ manifest }: { readonly manifest: KubeObject }) =>
+      edits.getOrInsertComputed(manifest, () => findEdits([manifest], state));
     const completed = candidates.findIndex(({ release }) => isCompletedRelease(release));
     const recent = completed < 0 ? candidates : candidates.slice(0, completed + 1);
     const matching = recent.filter((each) => editsOf(each).length === 0);

@@ -106,11 +106,14 @@ export interface DeploymentPlan {
 }
 
 /** Pure. */
-export function findRisks(state: ApplicationState, declaration: Declaration): readonly Risk[] {
+export function findRisks(
+  state: ApplicationState,
+  declaration: Declaration,
+  current = recentManifestsOf(declaredObjectsOf(state)),
+): readonly Risk[] {
   const { present, neighbors, settings } = state;
-  const current = declaredObjectsOf(state);
   const written = objectsToWrite(state, declaration).map((object) => withForeignAnnotations(object, present, current));
-  const kept = present.filter((each) => !declaration.stale.includes(each) && !findObject(written, each));
+  const kept = present.filter((each) => !findObject(declaration.stale, each) && !findObject(written, each));
   const completed = state.history.filter(({ release }) => isCompletedRelease(release)).toReversed();
   // A stopped workload is expected to start again, unless it is an orphan that only a rollback would start.
   const { orphans = [] } = state.history.at(-1)?.release ?? {};
@@ -139,16 +142,19 @@ export function findRisks(state: ApplicationState, declaration: Declaration): re
   ];
 }
 
-const recentManifestsOf = (current: readonly DeclaredObject[], object: KubeObject): readonly KubeObject[] =>
-  current.find(({ manifest }) => kindNameKey(manifest) === kindNameKey(object))?.recent ?? [];
+/** By `kindNameKey`. */
+type RecentManifests = ReadonlyMap<string, readonly KubeObject[]>;
+
+const recentManifestsOf = (current: readonly DeclaredObject[]): RecentManifests =>
+  new Map(current.map(({ manifest, recent }) => [kindNameKey(manifest), recent]));
 
 /** Predicts the annotations after a write, which keeps those that no recent release has declared. */
 function withForeignAnnotations(
   object: KubeObject,
   present: readonly KubeObject[],
-  current: readonly DeclaredObject[],
+  current: RecentManifests,
 ): KubeObject {
-  const recent = recentManifestsOf(current, object);
+  const recent = current.get(kindNameKey(object)) ?? [];
   const live = recent.length > 0 ? findObject(present, object)?.metadata.annotations : undefined;
   const foreign = Object.entries(live ?? {}).filter(
     ([key]) => !recent.some(({ metadata }) => metadata.annotations?.[key] !== undefined),
@@ -158,15 +164,14 @@ function withForeignAnnotations(
 }
 
 function objectsToWrite(state: ApplicationState, { applied, rollbackTo }: Declaration): readonly KubeObject[] {
-  const completed = state.history.flatMap(({ release, manifests = [] }) =>
-    isCompletedRelease(release) ? manifests : [],
+  const completed = state.history.flatMap(({ release, manifests }) =>
+    isCompletedRelease(release) && manifests ? [manifests] : [],
   );
   return applied.map((manifest) => {
     const live = findObject(state.present, manifest);
     if (live === undefined || !isWorkload(live)) return manifest;
-    const isEarlierNode = completed.some(
-      (each) => kindNameKey(each) === kindNameKey(live) && assignedNodeOf(each) === assignedNodeOf(manifest),
-    );
+    const earlier = completed.flatMap((manifests) => findObject(manifests, live) ?? []);
+    const isEarlierNode = earlier.some((each) => assignedNodeOf(each) === assignedNodeOf(manifest));
     // A rollback does not move a claim, and `agent volume move` does not change the workload.
     const hasClaim = persistentMountsOf(live).some(({ claimName }) => claimName !== undefined);
     const keepsNode = rollbackTo === undefined ? isEarlierNode && isMoved(live) : hasClaim || isMoved(live);
@@ -180,9 +185,9 @@ const objectsMax = 2000;
 type ObjectWriter = (object: KubeObject, dryRun?: boolean) => Promise<KubeObject>;
 
 const objectWriterOf =
-  (application: ApplicationRef, current: readonly DeclaredObject[]): ObjectWriter =>
+  (application: ApplicationRef, current: RecentManifests): ObjectWriter =>
   (object, dryRun) => {
-    const recent = recentManifestsOf(current, object);
+    const recent = current.get(kindNameKey(object)) ?? [];
     if (recent.length === 0 || object.kind === "Job") return applyObject(application, object, dryRun);
     const partOf = (each: KubeObject) => (isWorkload(each) ? { metadata: each.metadata } : each);
     const patch = threeWayPatchOf(cloneJson(recent.map(partOf)), cloneJson(partOf(object)));
@@ -206,8 +211,9 @@ export async function planRelease(
   const { stale } = declaration;
   const written = objectsToWrite(state, declaration);
   const current = declaredObjectsOf(state);
-  const writeObject = objectWriterOf(application, current);
-  const previews = await preview(application, state.present, current, { ...declaration, applied: written });
+  const recent = recentManifestsOf(current);
+  const writeObject = objectWriterOf(application, recent);
+  const previews = await preview(application, state.present, recent, { ...declaration, applied: written });
   const declared = previews.map((object, index) => declaredPartOf(object, applied[index]!, state));
 
   const isUntouched = (object: KubeObject) => !findObject(applied, object) && !findObject(stale, object);
@@ -224,7 +230,7 @@ export async function planRelease(
     releaseManifestsOf([...previews, ...remaining, ...configs]),
   );
   const newClaims = applied.filter((each) => isClaim(each) && !findObject(state.present, each));
-  const risks = findRisks(state, declaration);
+  const risks = findRisks(state, declaration, recent);
   const edits = current.flatMap((each) => (findObject(applied, each.manifest) ? each.edits : []));
   return {
     manifests,
@@ -242,7 +248,7 @@ export async function planRelease(
       authors: [
         ...new Set([...(declaration.authors ?? []), ...kept.flatMap(({ release }) => authorsOf(state, release))]),
       ],
-      historyLimit: Math.max(2, declaration.historyLimit ?? defaultHistoryLimit),
+      historyLimit: Math.min(100, Math.max(2, declaration.historyLimit ?? defaultHistoryLimit)),
     },
     written,
     previews,
@@ -257,7 +263,7 @@ export function rememberRemovedRoutes(
   { settings }: Pick<ApplicationState, "settings">,
   { applied, stale, settings: changes }: Pick<Declaration, "applied" | "stale" | "settings">,
 ): Promise<void> {
-  const earlier = settings.removedRoutes.filter((each) => !findObject([...applied, ...stale], each));
+  const earlier = settings.removedRoutes.filter((each) => !findObject(applied, each) && !findObject(stale, each));
   const removed = [...earlier, ...stale.filter(isProtectedRoute).map(releaseManifestOf)];
   // The user has just confirmed the loss of any protection that the new routes lack.
   const removedRoutes = removed.filter((route) => routeRisksOf([], applied, [route]).length === 0);
@@ -268,7 +274,7 @@ export function rememberRemovedRoutes(
 async function preview(
   application: ManagedApplication,
   present: readonly KubeObject[],
-  current: readonly DeclaredObject[],
+  current: RecentManifests,
   { applied, problems = [] }: Declaration,
 ): Promise<readonly KubeObject[]> {
   const { client, namespace } = application;

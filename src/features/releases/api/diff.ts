@@ -1,7 +1,7 @@
 /** Compares two sets of manifests, without revealing secret values. Pure. */
 import { type Draft, type KubeObject, podTemplateOf, virtualIpAnnotation } from "#api/index.ts";
 import type { ConfigMap, PodTemplateSpec } from "#api/types/core.v1.ts";
-import { isConfig, isImmutableConfig, kindNameKey, referencedBy } from "./manifests.ts";
+import { configsUsedBy, isConfig, isImmutableConfig, kindNameKey } from "./manifests.ts";
 import type { ReleaseChange } from "./release.ts";
 
 export const hiddenValue = "(hidden)";
@@ -67,8 +67,8 @@ function fieldsByObject(manifests: readonly KubeObject[]): ReadonlyMap<string, {
     };
   };
   // A virtual IP's Service comes and goes with the Service that names it.
-  const virtualIps = manifests.map(({ metadata }) => metadata.annotations?.[virtualIpAnnotation]);
-  const isVirtualIp = ({ kind, metadata }: KubeObject) => kind === "Service" && virtualIps.includes(metadata.name);
+  const virtualIps = new Set(manifests.map(({ metadata }) => metadata.annotations?.[virtualIpAnnotation]));
+  const isVirtualIp = ({ kind, metadata }: KubeObject) => kind === "Service" && virtualIps.has(metadata.name);
   return new Map(
     manifests
       .filter((each) => !isImmutableConfig(each) && !isVirtualIp(each))
@@ -80,7 +80,7 @@ function fieldsByObject(manifests: readonly KubeObject[]): ReadonlyMap<string, {
 function inlineConfigs({ metadata, spec }: PodTemplateSpec, configs: readonly Draft<ConfigMap>[]): object {
   const { containers, volumes = [], ...pod } = spec!;
   const { env = [], envFrom = [], volumeMounts = [], command, args, ...container } = containers[0]!;
-  const configsIn = (source: unknown) => configs.filter(referencedBy([source]));
+  const configsIn = (source: unknown) => configsUsedBy(source, configs);
   const mounts = volumeMounts.map(({ name, mountPath, ...mount }) => {
     const { name: _, ...source } = volumes.find((each) => each.name === name) ?? { name };
     const contents = configsIn(source);

@@ -3,7 +3,7 @@ import { type Draft, type KubeObject, podTemplateOf } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import { cloneJson, getKey, isJsonObject } from "#lib/base/index.ts";
 import { diffManifests } from "./diff.ts";
-import { findObject, isImmutableConfig, isWorkload, releaseManifestOf } from "./manifests.ts";
+import { configsUsedBy, findObject, isImmutableConfig, isWorkload, releaseManifestOf } from "./manifests.ts";
 import { assignedNodeOf, persistentMountsOf } from "./persistent-mounts.ts";
 import type { ReleaseChange } from "./release.ts";
 
@@ -16,11 +16,11 @@ export interface LiveState {
 
 /** Returns the changes that turn the `declared` manifests into the live objects. */
 export function findEdits(declared: readonly KubeObject[], state: LiveState): readonly ReleaseChange[] {
-  const configs = state.present.filter(isImmutableConfig);
   const live = declared.flatMap((manifest) => {
     const object = findObject(state.present, manifest);
     return object ? declaredPartOf(object, manifest, state) : [];
   });
+  const configs = configsUsedBy([declared, live], state.present).filter(isImmutableConfig);
   return diffManifests([...declared, ...configs], [...live, ...configs]).map((each) => ({ ...each, restarts: false }));
 }
 

@@ -20,10 +20,16 @@ import { opaqueObject, tryDecodeJson } from "#lib/base/schema/index.ts";
 
 export const kindNameKey = ({ kind, metadata }: KubeObject): string => `${kind}/${metadata.name}`;
 
-export const findObject = <T extends KubeObject>(
-  objects: readonly T[],
-  { kind, metadata }: KubeObject,
-): T | undefined => objects.find((each) => each.kind === kind && each.metadata.name === metadata.name);
+/** The leader plans large applications on its only thread, so a list that is searched must not change afterwards. */
+const indexes = new WeakMap<readonly KubeObject[], ReadonlyMap<string, KubeObject>>();
+
+export function findObject<T extends KubeObject>(objects: readonly T[], like: KubeObject): T | undefined {
+  const index = indexes.getOrInsertComputed(
+    objects,
+    () => new Map(objects.toReversed().map((each) => [kindNameKey(each), each])),
+  );
+  return index.get(kindNameKey(like)) as T | undefined;
+}
 
 export const isWorkload = ({ kind }: KubeObject): boolean =>
   kind === "Deployment" || kind === "Job" || kind === "CronJob" || kind === "DaemonSet";
@@ -110,9 +116,17 @@ export function releaseManifestOf(object: KubeObject): KubeObject {
  * also finds references in annotations and ControllerRevisions, and errs on the side of keeping an object.
  */
 export function referencedBy(users: readonly unknown[]): (object: KubeObject) => boolean {
-  const text = JSON.stringify(users);
-  return ({ metadata }) => text.includes(JSON.stringify(metadata.name));
+  const names = namesIn(users);
+  return ({ metadata }) => names.has(metadata.name!);
 }
+
+const namesIn = (value: unknown): ReadonlySet<string> => new Set(JSON.stringify(value).match(/(?<=")[\w.-]+(?=")/g));
+
+/** Like `referencedBy`, but takes time only for what `user` mentions. */
+export const configsUsedBy = <T extends KubeObject>(user: unknown, objects: readonly T[]): readonly T[] =>
+  [...namesIn([user])].flatMap((name) =>
+    ["ConfigMap", "Secret"].flatMap((kind) => findObject(objects, { kind, metadata: { name } }) ?? []),
+  );
 
 /** Returns the manifests of a release, sorted. Omits claims, generated objects, and unreferenced configuration. */
 export function releaseManifestsOf(objects: readonly KubeObject[]): readonly KubeObject[] {

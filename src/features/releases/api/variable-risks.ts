@@ -25,9 +25,10 @@ export function variableRisksOf(
   // A text can be a whole command or `NAME=VALUE`, or only the value of another variable.
   const hasBlank = (value: string): boolean =>
     blanks.texts.some((text) => text !== "" && (text.includes(value) || value.includes(text)));
+  const both = [...after, ...before];
   return after.filter(isWorkload).flatMap((workload): Risk[] => {
     const old = findObject(before, workload);
-    const next = valuesOf(workload, [...after, ...before]);
+    const next = valuesOf(workload, both);
     const isBlanked = ([name, value]: readonly [string, string]): boolean => {
       const nextValue = next.get(name);
       if (value === "" || nextValue === value) return false;

@@ -3,6 +3,7 @@ import { anonymousVolumeAnnotation } from "#api/application/index.ts";
 import { type Draft, imageRepositoryOf, type KubeObject, qualifyImageName } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Job } from "#api/types/batch.v1.ts";
+import { ReleaseError } from "./context.ts";
 import { isClaim, workloadImagesOf } from "./manifests.ts";
 import { persistentMountsOf } from "./persistent-mounts.ts";
 import type { Risk } from "./risks.ts";
@@ -21,12 +22,25 @@ export interface VolumeComparison {
   readonly sourcePaths?: readonly string[] | undefined;
 }
 
-type Use = ReturnType<typeof persistentMountsOf>[number] & { readonly name: string; readonly workload: KubeObject };
+type Use = ReturnType<typeof persistentMountsOf>[number] & {
+  readonly name: string;
+  readonly workload: KubeObject;
+  readonly repository: string;
+};
 
 const usesOf = (objects: readonly KubeObject[]): readonly Use[] =>
-  objects.flatMap((workload) =>
-    persistentMountsOf(workload).map((mount) => ({ ...mount, workload, name: workload.metadata.name! })),
-  );
+  objects.flatMap((workload) => {
+    const repository = imageRepositoryOf(qualifyImageName(workloadImagesOf(workload)[0] ?? "none"));
+    return persistentMountsOf(workload).map((mount) => ({
+      ...mount,
+      workload,
+      repository,
+      name: workload.metadata.name!,
+    }));
+  });
+
+/** Each mount is compared with every other. */
+const mountsMax = 1000;
 
 export function volumeRisksOf(comparison: VolumeComparison): readonly Risk[] {
   const claims = comparison.before.filter(isClaim).map(({ metadata }) => metadata.name);
@@ -34,10 +48,13 @@ export function volumeRisksOf(comparison: VolumeComparison): readonly Risk[] {
   const live = usesOf(comparison.before).filter(hasData);
   const former = usesOf(comparison.removed).filter(hasData);
   const next = usesOf(comparison.after);
-  return [
-    ...newWritersOf(live, former, next, (comparison.releases ?? []).map(usesOf)),
-    ...[...live, ...former].flatMap((use) => lossOf(use, next, comparison)),
-  ];
+  const releases = (comparison.releases ?? []).map(usesOf);
+  if ([live, former, next].some(({ length }) => length > mountsMax))
+    throw new ReleaseError(
+      `the workloads of a namespace with applications may have at most ${mountsMax} mounts of volumes`,
+    );
+  const lossOf = lossFinderOf(next, comparison);
+  return [...newWritersOf(live, former, next, releases), ...[...live, ...former].flatMap(lossOf)];
 }
 
 function newWritersOf(
@@ -57,6 +74,7 @@ function newWritersOf(
         (use) =>
           hasConcurrentPods(use) && !old.some((each) => each.location === use.location && hasConcurrentPods(each)),
       );
+    if (!gainsOver([])) return [];
     const declared = releases.map((uses) =>
       writersIn(uses)
         .filter(({ name }) => names.includes(name))
@@ -73,7 +91,8 @@ function newWritersOf(
 
 const namesOf = (uses: readonly Use[]): readonly string[] => [...new Set(uses.map(({ name }) => name))].sort();
 
-const overlap = (a: string, b: string): boolean => `${a}/`.startsWith(`${b}/`) || `${b}/`.startsWith(`${a}/`);
+const overlap = (a: string, b: string): boolean =>
+  a === b || (a.length < b.length ? b[a.length] === "/" && b.startsWith(a) : a[b.length] === "/" && a.startsWith(b));
 
 const hasPods = ({ workload }: Use): boolean => (workload as Draft<Deployment>).spec!.replicas !== 0;
 
@@ -84,36 +103,40 @@ function hasConcurrentPods({ workload }: Use): boolean {
   return Math.max(replicas, parallelism) > 1 || strategy?.type === "RollingUpdate";
 }
 
-function lossOf(use: Use, next: readonly Use[], comparison: VolumeComparison): readonly Risk[] {
-  const { before, after, removed, orphans = [], sourcePaths = [] } = comparison;
-  const { name, workload, mountPath, location, readOnly } = use;
-  const namesakeIn = (objects: readonly KubeObject[], wanted: string) =>
-    objects.some((each) => each.metadata.name === wanted && workloadImagesOf(each).length > 0);
-  const isAnonymous = ({ claimName }: Use) =>
-    [...before, ...after].some(
-      ({ metadata }) => metadata.name === claimName && metadata.annotations?.[anonymousVolumeAnnotation] !== undefined,
-    );
-  // As in Docker, `down` and `up -V` are meant to give a container new anonymous volumes.
-  const wasRemoved = removed.includes(workload);
-  if (wasRemoved && (isAnonymous(use) || namesakeIn(before, name))) return [];
+function lossFinderOf(next: readonly Use[], comparison: VolumeComparison): (use: Use) => readonly Risk[] {
+  const { orphans = [], sourcePaths = [] } = comparison;
+  const workloadNamesOf = (objects: readonly KubeObject[]) =>
+    new Set(objects.flatMap((each) => (workloadImagesOf(each).length > 0 ? each.metadata.name : [])));
+  const before = workloadNamesOf(comparison.before);
+  const after = workloadNamesOf(comparison.after);
+  const removed = workloadNamesOf(comparison.removed);
+  const anonymous = new Set(
+    [...comparison.before, ...comparison.after].flatMap(({ metadata }) =>
+      metadata.annotations?.[anonymousVolumeAnnotation] === undefined ? [] : metadata.name,
+    ),
+  );
+  const isAnonymous = ({ claimName }: Use): boolean => anonymous.has(claimName);
+  return (use) => {
+    const { name, workload, mountPath, location, readOnly } = use;
+    // As in Docker, `down` and `up -V` are meant to give a container new anonymous volumes.
+    const wasRemoved = comparison.removed.includes(workload);
+    if (wasRemoved && (isAnonymous(use) || before.has(name))) return [];
 
-  // A new workload with the same image takes the place of one that is no longer declared.
-  const stays = namesakeIn(after, name) && !orphans.includes(name);
-  const isNew = (other: Use) => !namesakeIn(wasRemoved ? [...before, ...removed] : before, other.name);
-  const isHeir = (other: Use) =>
-    stays ? other.name === name : isNew(other) && repositoryOf(other) === repositoryOf(use);
-  const heirs = next.filter(isHeir);
-  const successor = heirs.find((each) => each.mountPath === mountPath);
-  if (successor === undefined) {
-    const keepers = stays ? heirs : next.filter((each) => !each.readOnly);
-    const isKept = readOnly || (wasRemoved && !stays) || keepers.some((each) => each.location === location);
-    return isKept ? [] : [{ type: "detach", name, items: [mountPath, location] }];
-  }
+    // A new workload with the same image takes the place of one that is no longer declared.
+    const stays = after.has(name) && !orphans.includes(name);
+    const isNew = (other: Use) => !before.has(other.name) && !(wasRemoved && removed.has(other.name));
+    const isHeir = (other: Use) => (stays ? other.name === name : isNew(other) && other.repository === use.repository);
+    const heirs = next.filter(isHeir);
+    const successor = heirs.find((each) => each.mountPath === mountPath);
+    if (successor === undefined) {
+      const keepers = stays ? heirs : next.filter((each) => !each.readOnly);
+      const isKept = readOnly || (wasRemoved && !stays) || keepers.some((each) => each.location === location);
+      return isKept ? [] : [{ type: "detach", name, items: [mountPath, location] }];
+    }
 
-  const isSame = (stays ? [successor] : heirs).some((each) => each.location === location);
-  const isRenewed = stays && isAnonymous(use) && isAnonymous(successor);
-  if (isSame || isRenewed || (readOnly && sourcePaths.includes(successor.location))) return [];
-  return [{ type: "replace", name: successor.name, items: [mountPath, location, successor.location] }];
+    const isSame = (stays ? [successor] : heirs).some((each) => each.location === location);
+    const isRenewed = stays && isAnonymous(use) && isAnonymous(successor);
+    if (isSame || isRenewed || (readOnly && sourcePaths.includes(successor.location))) return [];
+    return [{ type: "replace", name: successor.name, items: [mountPath, location, successor.location] }];
+  };
 }
-
-const repositoryOf = ({ workload }: Use): string => imageRepositoryOf(qualifyImageName(workloadImagesOf(workload)[0]!));
