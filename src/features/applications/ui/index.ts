@@ -24,7 +24,7 @@ export const applicationPages: readonly FeaturePage[] = [
     section: "create",
     title: () => t.pasteCompose,
     icon: "image",
-    Content: lazy(async () => (await import("./compose-editor.tsx")).PasteComposePage),
+    Content: lazy(async () => (await import("./page.tsx")).PasteComposePage),
   },
 ];
 
@@ -32,4 +32,4 @@ export const ObjectMonitoring = lazy(async () => (await import("./monitoring.tsx
 export const RecentProblems = lazy(async () => (await import("./monitoring.tsx")).RecentProblems);
 
 export const deployApplication = async (application: Application, namespace: string): Promise<PageRef> =>
-  (await import("./actions.tsx")).deployNewApplication(application, namespace);
+  (await import("./page.tsx")).deployNewApplication(application, namespace);

@@ -5,14 +5,18 @@ import { Logs } from "#dashboard/browser/object/index.ts";
 import { hrefOf, isViewingHistory, t } from "#dashboard/browser/state/index.ts";
 import { type FeaturePageRef, isNamespace, type TabName } from "#dashboard/model/index.ts";
 import { ApplicationActions, OperationProgress } from "./actions.tsx";
+import { StoredProject } from "./compose-editor.tsx";
 import { type ApplicationId, applicationKey, applicationOrigins, statusSummaryOf } from "./model/applications.ts";
 import { MissingDataNotice, applicationHref, applicationOriginLabels, StatusSummaryBadge } from "./shared.tsx";
 import { useApplications } from "./state.ts";
 import { ApplicationSummary } from "./summary.tsx";
 import { Releases } from "./releases.tsx";
 
+// They share most of this page's code, so chunks of their own would only add bytes.
+export { deployNewApplication } from "./actions.tsx";
+export { PasteComposePage } from "./compose-editor.tsx";
+
 const ApplicationMonitoring = lazy(async () => (await import("./monitoring.tsx")).ApplicationMonitoring);
-const StoredProject = lazy(async () => (await import("./compose-editor.tsx")).StoredProject);
 
 const tabsByOrigin = {
   compose: ["summary", "monitoring", "logs", "history", "yaml"],
