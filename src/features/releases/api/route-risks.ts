@@ -2,6 +2,7 @@
 import type { Draft, KubeObject } from "#api/index.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import { cidrContains, equalJson, hostCidr, isIp, parseCidr } from "#lib/base/index.ts";
+import { ReleaseError } from "./context.ts";
 import { findObject } from "./manifests.ts";
 import type { Risk } from "./risks.ts";
 
@@ -27,6 +28,8 @@ const protections = {
 export const isProtectedRoute = (object: KubeObject): boolean =>
   object.kind === "Ingress" && settingOf(object, ...Object.values(protections).flat()) !== undefined;
 
+const comparisonsMax = 10_000_000;
+
 /**
  * All lists have the oldest Ingress first.
  *
@@ -37,24 +40,31 @@ export function routeRisksOf(
   after: readonly KubeObject[],
   removed: readonly KubeObject[],
 ): readonly Risk[] {
+  if (![...before, ...removed].some(isProtectedRoute)) return [];
   const live = routesOf(before);
   const former = routesOf(removed.toReversed());
   const next = routesOf(after);
   const known = [...live, ...former, ...next];
   const paths = new Set(known.flatMap(({ path }) => [path, `${path.replace(/\/$/, "")}/*`]));
-  const requests = [...new Set(known.map(({ host }) => host))].flatMap((host) =>
-    Array.from(paths, (path) => ({ host, path })),
-  );
+  const hosts = new Set(known.map(({ host }) => host));
+  if (hosts.size * paths.size * known.length > comparisonsMax)
+    throw new ReleaseError("the application has too many hosts and paths to compare their protection; split it");
+  const requests = [...hosts].flatMap((host) => Array.from(paths, (path) => ({ host, path })));
   const risks = requests.flatMap((request): Risk[] => {
     const route = findRoute(next, request);
     if (route === undefined) return [];
     const old = findRoute(live, request) ?? findRoute(former, request);
+    if (old && !isProtectedRoute(old.ingress)) return [];
     // A service that gets another host name takes its protection along.
     const own =
       [live, former]
         .map((all) => all.filter(({ service }) => service === route.service))
         .find(({ length }) => length > 0) ?? [];
-    const models = old ? [old] : own.flatMap(({ host }) => findRoute(own, { ...request, host }) ?? []);
+    const models = old
+      ? [old]
+      : [...Map.groupBy(own, ({ host }) => host)].flatMap(
+          ([host, routes]) => findRoute(routes, { ...request, host }) ?? [],
+        );
     const losses = models.map(({ ingress }) => lostProtectionsOf(ingress, route.ingress));
     if (losses.length === 0 || losses.some(({ length }) => length === 0)) return [];
     const oldPath = models[0]!.path;
