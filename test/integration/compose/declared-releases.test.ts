@@ -70,7 +70,7 @@ describe("a manual edit", () => {
           patch,
           { type: "merge" },
         );
-      return false;
+      return false as const;
     };
     await expect(project.up({ web: version("two"), worker: { depends_on: ["web"] } }, { waits: true })).rejects.toThrow(
       "Deployment/web (minReadySeconds) changed",

@@ -5,7 +5,7 @@ import { localVolumeAnnotations } from "#api/index.ts";
 import { anonymousClaimName } from "#features/compose/api/convert/anonymous-volumes.ts";
 import { composeLabels, stop } from "#features/compose/api/index.ts";
 import { deleteObject } from "#features/releases/api/index.ts";
-import type { UpOptions } from "#features/compose/api/run/up.ts";
+import type { UpOptions } from "#features/compose/api/run/declare.ts";
 import { newPod } from "../controllers/cluster.ts";
 import { claimOf, apiErrorResponse } from "../controllers/storage-objects.ts";
 import { cluster, deploy, Project, useCluster } from "./project.ts";

@@ -4,7 +4,7 @@ import { type Application, applicationManifestsOf } from "#api/application/index
 import { applyChange } from "../api/index.ts";
 import { type ApplicationFlags, parseSettingsChange, requireValidName } from "./application.ts";
 
-function parse(flags: Partial<ApplicationFlags>, [name, ...args] = ["shop"], deployed?: Application) {
+function parse(flags: Partial<ApplicationFlags>, [name, ...args]: string[] = ["shop"], deployed?: Application) {
   requireValidName(name);
   const given = { image: "shop:1", host: [], env: [], envFile: [], volume: [], unset: [], ...flags };
   return applyChange(name, parseSettingsChange(args, given), deployed);

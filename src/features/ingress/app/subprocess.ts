@@ -34,7 +34,6 @@ import {
   AccessLog,
   watchTlsAlpnChallenge,
   IngressProxy,
-  type IngressVersion,
   ServiceTrafficMeter,
   createReferencedDataWatcher,
 } from "../proxy/index.ts";
@@ -103,13 +102,11 @@ async function startHttpProxy({
 }): Promise<StartedComponent<HttpProxy>> {
   const secret = world.random.uuid();
   const limits = createClientLimits();
-  let started: IngressProxy | undefined;
   const report = {
     metrics: () => "",
     state: (): IngressState => ({ ports: [], secret }),
     traffic: (): readonly RouteTraffic[] => [],
-    checkRoutes: async (version: IngressVersion) =>
-      started ? started.checkRoutes(version) : "the HTTP proxy is starting",
+    checkRoutes: (async () => "the HTTP proxy is starting") as IngressProxy["checkRoutes"],
   };
   serveIngressSocket(paths.ingressSocket, report);
   confine();
@@ -193,7 +190,7 @@ async function startHttpProxy({
   await ports.settled;
   report.metrics = () => ingress.metrics.format(limits.usage);
   report.traffic = () => ingress.metrics.takeTraffic();
-  started = ingress;
+  report.checkRoutes = (version) => ingress.checkRoutes(version);
   report.state = () => ({ ports: ports.list(), secret });
   await agent.call("completeHandover");
   return startedComponent({ ingress, ports }, async () => {

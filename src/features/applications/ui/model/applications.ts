@@ -21,7 +21,7 @@ import {
   workloadSummary,
 } from "#dashboard/model/index.ts";
 import { composeAnnotations, composeLabels, composeServiceOf } from "#features/compose/api/index.ts";
-import { containerStateOf } from "#features/compose/api/run/container-state.ts";
+import { containerStateOf } from "#features/compose/api/public.ts";
 import type { RouteReport } from "#features/ingress/api/index.ts";
 
 export const applicationOrigins = ["compose", "deploy", "helm"] as const;
