@@ -3,6 +3,7 @@ import * as v from "valibot";
 import { mixedReleaseAnnotation, releaseOfLabel, retainedImagesAnnotation } from "#api/application/index.ts";
 import { resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
 import { formatTime, isReason, type KubeObject, podTemplateOf } from "#api/index.ts";
+import type { Deployment } from "#api/types/apps.v1.ts";
 import { cloneJson, equalJson, shortLine } from "#lib/base/index.ts";
 import {
   configDigestsOf,
@@ -158,7 +159,8 @@ export async function markIfMixed(context: History, failed: Release, target?: nu
   );
   const rejected = changed.filter((each) => equalJson(templateOf(each), templateOf(findObject(present, each))));
   const releases = history.map(({ release }) => release);
-  const isMixed = rejected.length > 0 && rejected.length < changed.length;
+  const isPartial = changed.length > 1 && rejected.some((each) => hasOldPods(findObject(present, each)!));
+  const isMixed = rejected.length > 0 && (rejected.length < changed.length || isPartial);
   const number = target ?? (isMixed ? defaultRollbackTarget(releases)?.number : undefined);
   const [marked] = [...rejected, ...present];
   if (number === undefined || marked === undefined) return;
@@ -167,4 +169,11 @@ export async function markIfMixed(context: History, failed: Release, target?: nu
   await undefinedIfNotFound(
     mergePatch(context, marked, { metadata: { annotations: { [mixedReleaseAnnotation]: String(number) } } }),
   );
+}
+
+/** A rolling update keeps its old pods for as long as the new ones are unhealthy. */
+function hasOldPods(workload: KubeObject): boolean {
+  if (workload.kind !== "Deployment") return false;
+  const { metadata, status: { observedGeneration, replicas = 0, updatedReplicas = 0 } = {} } = workload as Deployment;
+  return replicas > (observedGeneration === metadata.generation ? updatedReplicas : 0);
 }
