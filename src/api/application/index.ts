@@ -16,7 +16,6 @@ export {
   composeVariablesLabel,
   releaseOfLabel,
   retainedImagesAnnotation,
-  variableAuthorsAnnotation,
 } from "./releases.ts";
 export {
   filesFromAnnotation,

@@ -16,9 +16,6 @@ export const composeProjectLabel = "compose.kubun.dev/project";
 /** On the Secret with a Compose project's stored variables: the project. */
 export const composeVariablesLabel = "compose.kubun.dev/variables-of";
 
-/** On that Secret, and set by the API server: when and by whom each variable was set, as JSON. */
-export const variableAuthorsAnnotation = "compose.kubun.dev/variable-authors";
-
 /** On a pod template: a new time replaces the pods. */
 export const restartedAtAnnotation = "kubectl.kubernetes.io/restartedAt";
 

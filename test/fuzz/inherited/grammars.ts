@@ -32,7 +32,7 @@ function runCel(text: string): unknown {
     : compiled;
 }
 
-const loadCompose = (file: string, variables = "") => loadPastedProject({ file, variables, name: "p" }).loaded.project;
+const loadCompose = (file: string, variables = "") => loadPastedProject({ file, variables, name: "p" }).project;
 
 export const grammars: Readonly<Record<string, readonly [parse: (text: string) => unknown, ...valid: string[]]>> = {
   cron: [parseSchedule, "* * * jan-mar *", "TZ=UTC 0 1/2 * * mon,fri", "@daily", "@every 1h"],

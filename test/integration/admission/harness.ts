@@ -155,7 +155,14 @@ async function runChain(chain: AdmissionChain, { verb = "update", hasNameInPath,
   const annotate = (key: string, value: string) => {
     audit[key] = value;
   };
-  const client = { verb, hasNameInPath, options: { kind: "Options" }, signal: new AbortController().signal, annotate };
+  const client = {
+    verb,
+    hasNameInPath,
+    options: { kind: "Options" },
+    signal: new AbortController().signal,
+    annotate,
+    delegate: () => "",
+  };
   const request = admissionRequestOf({ warn: (text) => warnings.push(text), client, ...write });
   let status: ApiError["status"] | undefined;
   try {

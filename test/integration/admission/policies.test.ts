@@ -117,7 +117,13 @@ test("a policy with resourceNames disables admission result caching for its reso
   const { chain } = await startPlugin("ValidatingAdmissionPolicy", {
     stored: [policyOf({ matchConstraints: rules({ resources: ["pods"], resourceNames: ["y"] }) }), bindingOf("b")],
   });
-  const client = { verb: "create", options: undefined, signal: new AbortController().signal, annotate() {} };
+  const client = {
+    verb: "create",
+    options: undefined,
+    signal: new AbortController().signal,
+    annotate() {},
+    delegate: () => "",
+  };
   expect(chain.isReusable(admissionRequestOf({ client, object: {} }))).toBe(false);
   expect(chain.isReusable(admissionRequestOf({ client, object: {}, ...node }))).toBe(true);
 });

@@ -126,7 +126,13 @@ describe.each(["Mutating", "Validating"])("a %s webhook", (phase) => {
       (
         await review({
           object,
-          client: { verb: "create", options: undefined, signal: AbortSignal.abort(), annotate() {} },
+          client: {
+            verb: "create",
+            options: undefined,
+            signal: AbortSignal.abort(),
+            annotate() {},
+            delegate: () => "",
+          },
         })
       ).verdict,
     ).toMatch(/^504 .*did not complete/);

@@ -146,7 +146,7 @@ test("deleting a request cancels it, and the parts of two releases are a problem
 
 test("down cancels the running and the queued release, and nothing comes back", async () => {
   const project = await deploy(migrating("one"));
-  await submitAndDie(project, migrating("two"));
+  await submitAndDie(project, migrating("two", "slowest"));
   await submitAndDie(project, migrating("three"));
   await untilStep(project, "migrate Updated");
   await project.down();

@@ -56,6 +56,7 @@ export function useCluster(): void {
         instant: () => 0,
         failing: () => 3,
         slow: ({ sleep }) => sleep("10s").then(() => 0),
+        slowest: ({ sleep }) => sleep("10m").then(() => 0),
         "failing-late": ({ sleep }) => sleep("10s").then(() => 3),
         "failing-soon": ({ sleep }) => sleep("3s").then(() => 3),
         endless: ({ signal }) => new Promise((resolve) => signal.addEventListener("abort", () => resolve(0))),

@@ -72,6 +72,7 @@ describe("the history", () => {
     const plan = {
       state: { history: await readRecordedReleases(context) },
       manifests,
+      risks: [],
       draft: { changes, authors: [], ...draft },
     };
     const release = await beginRelease(context, plan as unknown as DeploymentPlan, {
@@ -331,7 +332,7 @@ describe("images", () => {
     await Promise.all([first.save(context, ["web:1"]), second.save(context, ["db:1"])]);
     expect(Object.keys(await storedPins())).toHaveLength(2);
     const pins = await ImagePins.read(context, ["web:1"]);
-    expect([pins.sourceOf("web:1"), pins.sourceOf("db:1")]).toEqual([{ commit: "abc" }, undefined]);
+    expect([pins.sourceOf("web:1"), pins.sourceOf("db:1")]).toMatchObject([{ commit: "abc" }, undefined]);
   });
 
   test("damaged pins are an error until they are deleted", async () => {

@@ -89,7 +89,7 @@ describe("up", () => {
     ["DaemonSet", { deploy: { mode: "global" } }],
   ])("replaces the pod of a %s only if it changed, was stopped or is recreated", async (_, app) => {
     const project = await deploy({ app });
-    const outcomeOf = async (service: object, options?: Partial<UpOptions>) => {
+    const outcomeOf = async (service: object, options?: Parameters<typeof project.up>[1]) => {
       const [before] = await project.pods();
       await project.up({ app: service }, options);
       return [...project.steps, ...(await project.pods()).map((name) => (name === before ? "same pod" : "new pod"))];

@@ -63,7 +63,7 @@ export async function buildServices(
     const source = await readReleaseSource(project.services[group[0]]!.build!.context);
     const digest = await buildImage(io, connection, loaded, { name: group[0], images }, flags);
     for (const image of images) {
-      builds.push([image, digest, source]);
+      builds.push([image, digest, { ...source, builtMs: io.clock.now() }]);
       if (!flags.quiet) connection.handle.report(`image ${image}`, "Built");
     }
   }

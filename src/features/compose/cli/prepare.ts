@@ -2,7 +2,7 @@
 import { ensureNamespace } from "#api/client/index.ts";
 import { findLocalNodeName } from "#cli/connection/index.ts";
 import type { Consent, Io, Plan, Report } from "#cli/index.ts";
-import { type ReleaseSource, shortCommit, type SubmitOptions } from "#features/releases/api/index.ts";
+import { type ImagePins, type ReleaseSource, shortCommit, type SubmitOptions } from "#features/releases/api/index.ts";
 import { formatReleaseChanges, formatRisks, readReleaseSource, releasePlanOf } from "#features/releases/cli/index.ts";
 import {
   ComposeError,
@@ -55,6 +55,9 @@ export async function planProjectDeployment(io: Io, deployment: ProjectDeploymen
     convertFor(handle, loaded, intent.prepared?.[0]),
     readReleaseSource(loaded.directory),
   ]);
+  // Who built an image does not matter if it is about to be built again.
+  const isBuilding = servicesToBuild(deployment, converted.survey.images).length > 0;
+  const reviewed = isBuilding ? { ...converted.conversion, images: undefined } : converted.conversion;
   const preview = async (): Promise<Report> => {
     const data = await previewUp(handle, await prepareProject(io, deployment, converted), {
       ...intent,
@@ -63,7 +66,7 @@ export async function planProjectDeployment(io: Io, deployment: ProjectDeploymen
     return { text: formatPreview(data), data };
   };
   return releasePlanOf(io, deployment, {
-    risks: dryRun ? [] : await findUpRisks(handle, converted.survey.state, converted.conversion, intent),
+    risks: dryRun ? [] : await findUpRisks(handle, converted.survey.state, reviewed, intent),
     describe: dryRun ? preview : undefined,
     async apply(withConsent) {
       await ensureNamespace(handle);
@@ -108,6 +111,20 @@ const formatPreview = ({ changes, restarts, starts, risks, edits }: UpPreview): 
   (starts.length > 0 ? `Would start: ${starts.join(", ")}\n` : "") +
   `Would restart: ${restarts.join(", ") || "nothing"}\n`;
 
+function servicesToBuild(
+  { loaded: { project }, intent, build }: ProjectDeployment,
+  images: ImagePins,
+): readonly string[] {
+  const imageOf = (name: string): string => serviceImageOf({ project, name, service: project.services[name]! });
+  // A disabled service is not built, although its last build still supplies the image.
+  const builders = [...intent.services, ...(intent.prepared ?? [])].flatMap((name) =>
+    project.services[name]!.build ? name : (buildingServiceOf(project, imageOf(name)) ?? []),
+  );
+  return [...new Set(builders)].filter(
+    (name) => build ?? (project.services[name]!.pull_policy === "build" || !images.isLoaded(imageOf(name))),
+  );
+}
+
 async function prepareProject(
   io: Io,
   options: ProjectDeployment,
@@ -119,17 +136,7 @@ async function prepareProject(
   const names = [...intent.services, ...(intent.prepared ?? [])];
   for (const warning of conversion.warnings) handle.warn(warning);
   const services = names.map((name) => ({ project, name, service: project.services[name]! }));
-  // A disabled service is not built, although its last build still supplies the image.
-  const builders = services.flatMap((each) =>
-    each.service.build ? each.name : (buildingServiceOf(project, serviceImageOf(each)) ?? []),
-  );
-  const built = [...new Set(builders)].filter((name) => {
-    const service = project.services[name]!;
-    return (
-      options.build ??
-      (service.pull_policy === "build" || !survey.images.isLoaded(serviceImageOf({ project, name, service })))
-    );
-  });
+  const built = servicesToBuild(options, survey.images);
   const pulled = services
     .filter(
       ({ service }) =>

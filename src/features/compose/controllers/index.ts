@@ -5,11 +5,12 @@ import type { Workload } from "../api/convert/workload.ts";
 import { composeServiceOf } from "../api/names.ts";
 import { composeApplicationOf } from "../api/run/application.ts";
 import { includeInBackups } from "./backup-rules.ts";
-import { declareProject, projectOf, type ProjectSource, warnOfReplacedRelease } from "../api/run/declare.ts";
+import { declareProject, warnOfReplacedRelease } from "../api/run/declare.ts";
 import { type ProjectHandle, ProjectObserver, takeProjectSnapshot } from "../api/run/observer.ts";
 import { removeWorkload } from "../api/run/workloads.ts";
 import { diagnosePods } from "../problems/diagnose.ts";
 import { restoreWorkloads } from "./restore.ts";
+import { parseProjectSource } from "./source.ts";
 import { Starter } from "./starter.ts";
 import type { RolloutOperation } from "./verify.ts";
 
@@ -36,14 +37,14 @@ export const composeTool: ReleaseTool = async (context) => {
       handle.report(composeServiceOf(workload)!, "Removed");
     },
     restore: async (rollout, tasks) => restoreWorkloads({ ...(await begin(rollout.isResumed)), rollout }, tasks),
-    async planSource(source, isResumed) {
-      const { options } = source as ProjectSource;
-      const conversion = projectOf(source as ProjectSource);
+    async planSource(given) {
+      const source = parseProjectSource(given);
+      const { options } = source;
+      const conversion = { ...source, services: new Map(source.services) };
       ({ timeoutSeconds } = options);
       const state = await readApplicationState(application);
       const plan = await planRelease(application, state, await declareProject(handle, state, conversion, options));
-      if (plan.changes.length > 0 && !isResumed)
-        warnOfReplacedRelease(handle, state.history.at(-1)?.release, options.source);
+      if (plan.changes.length > 0) warnOfReplacedRelease(handle, state.history.at(-1)?.release, options.source);
       let starter: Starter | undefined;
       return {
         plan,

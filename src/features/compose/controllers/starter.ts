@@ -7,7 +7,6 @@ import type { KubeObject, Manifest } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import { isClaim } from "#features/releases/api/index.ts";
 import { anonymousClaimsOf } from "../api/convert/anonymous-volumes.ts";
-import type { ConvertedProject } from "../api/convert/convert.ts";
 import { isAwaitedToComplete, type Workload } from "../api/convert/workload.ts";
 import { ComposeError } from "../api/diagnostics.ts";
 import { composeServiceOf } from "../api/names.ts";
@@ -115,7 +114,7 @@ export class Starter {
     return this.#blaming(name, verifyRoutes(this.#of, name));
   }
 
-  /** The order is untrusted. If its dependencies form a cycle, the release waits until it is ended. */
+  /** If the dependencies of a hand-written order form a cycle, the release is stuck, and ends like any other. */
   #start(name: string): Promise<boolean> {
     return this.#starts.getOrInsertComputed(name, () => Promise.resolve().then(() => this.#run(name)));
   }
@@ -127,7 +126,7 @@ export class Starter {
     const { workload, objects } = conversion.services.get(name)!;
     const kept = keptWorkloadOf(before, options, name);
     const startKept = async (live: Workload) =>
-      (await startWorkload(this.#of, live, conversion as ConvertedProject)) ? "Started" : "Running";
+      (await startWorkload(this.#of, live, conversion)) ? "Started" : "Running";
     const outcome = await (kept ? startKept(kept) : applyWorkload(this.#of, workload, { mustRestart, mustRecreate }));
     await this.#waitFor(name, "service_started");
     handle.report(name, outcome);

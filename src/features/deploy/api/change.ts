@@ -51,15 +51,18 @@ export function applyChange(name: string, change: SettingsChange, deployed?: App
 /** Names the settings that the change takes over from the deployed application, in the syntax of `--unset`. */
 export function inheritedSettingsOf(
   change: SettingsChange,
-  { args, port, hosts, env, volumes }: Application,
+  { args, port, hosts, env, volumes, replicas = 1, memory }: Application,
   deployed: Application,
 ): readonly string[] {
+  const given = new Map(change.env);
   return [
     change.image === undefined && "image",
     change.args.length === 0 && args.length > 0 && "args",
     change.port === undefined && port !== undefined && "port",
+    change.replicas === undefined && replicas !== 1 && "replicas",
+    change.memory === undefined && memory !== undefined && "memory",
     ...hosts.map((host) => !change.hosts.includes(host) && deployed.hosts.includes(host) && `host=${host}`),
-    ...Array.from(env.keys(), (key) => !change.env.some(([name]) => name === key) && `env=${key}`),
+    ...Array.from(env.keys(), (key) => !given.has(key) && `env=${key}`),
     ...volumes.map(({ path }) => !change.volumes.some((each) => each.path === path) && `volume=${path}`),
   ].filter((each) => each !== false);
 }

@@ -1,4 +1,5 @@
 /** Carries out the releases of `agent deploy`. */
+import * as v from "valibot";
 import { releaseOfLabel } from "#api/application/index.ts";
 import { resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
 import type { ProblemCatalog } from "#api/problems/index.ts";
@@ -17,17 +18,38 @@ import {
   ReleaseError,
   settingsNameOf,
 } from "#features/releases/api/index.ts";
-import type { ReleaseTool, Rollout } from "#features/releases/controllers/index.ts";
-import { pollDelayMs, sleep, untilAborted } from "#lib/base/index.ts";
 import {
-  declareApplication,
-  deployApplicationOf,
-  type DeploySource,
-  objectOutcomesOf,
-  readRollout,
-} from "../api/index.ts";
+  listOf,
+  parseOrder,
+  releaseSourceEntries,
+  type ReleaseTool,
+  type Rollout,
+  shortText,
+} from "#features/releases/controllers/index.ts";
+import { pollDelayMs, sleep, untilAborted } from "#lib/base/index.ts";
+import { declareApplication, deployApplicationOf, objectOutcomesOf, readRollout } from "../api/index.ts";
 
 const { configMaps, deployments, secrets } = resourceReferences;
+
+const optionalText = v.optional(shortText);
+const sourceSchema = v.object({
+  ...releaseSourceEntries,
+  change: v.object({
+    image: optionalText,
+    memory: optionalText,
+    port: v.optional(v.number()),
+    replicas: v.optional(v.number()),
+    pull: v.optional(v.boolean()),
+    internal: v.optional(v.boolean()),
+    args: listOf(v.string(), 2000),
+    hosts: listOf(shortText),
+    env: listOf(v.tuple([v.string(), v.string()]), 2000),
+    volumes: listOf(v.object({ path: shortText, size: optionalText, storageClass: optionalText })),
+    unset: listOf(shortText),
+  }),
+  pinned: v.optional(v.object({ name: shortText, reference: shortText })),
+  mustBeNew: v.optional(v.boolean()),
+});
 
 /** Problems that may go away by themselves, because an image may be large and an application may start slowly. */
 const curedByWaiting: ReadonlySet<string> = new Set<keyof typeof healthProblemDefinitions>([
@@ -55,14 +77,16 @@ export const deployTool =
       ...application,
       removeWorkload: (workload) => deleteObject(handle, workload),
       restore: (rollout) => rollOut(rollout),
-      async planSource(source, isResumed) {
+      async planSource(given) {
+        const source = parseOrder(sourceSchema, given);
         let state = await readApplicationState(application);
+        const isResumed = state.history.at(-1)?.release.status === "Deploying";
         // The garbage collector may not have caught up with an earlier application of this name.
         if (!isResumed && state.history.length > 0 && !state.present.some(isWorkload)) {
           await deleteHistory(application);
           state = await readApplicationState(application);
         }
-        const own = { ...(source as DeploySource), ...(isResumed && { mustBeNew: false }) };
+        const own = { ...source, mustBeNew: source.mustBeNew === true && !isResumed };
         const plan = await planRelease(application, state, await declareApplication(application, state, own));
         return { plan, rollOut: (rollout) => rollOut(rollout, objectOutcomesOf(plan)) };
       },

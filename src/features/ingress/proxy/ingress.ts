@@ -242,8 +242,11 @@ export class IngressProxy {
     const ingress = ingresses.get(`${namespace}/${name}`);
     if (!ingress || (ingress.metadata.generation ?? 0) < generation) return `the proxy has not loaded ${name} yet`;
     if (!this.#source.served.some(({ metadata }) => metadata.uid === ingress.metadata.uid)) return undefined;
-    const onRequest = this.onRequest({ address: "127.0.0.1", port: ports.at(-1)!, isSecure: true });
-    return findSilentRoute(world.clock, ingress, onRequest);
+    const client = { address: "127.0.0.1", port: ports.at(-1)!, isSecure: true };
+    return findSilentRoute(world.clock, ingress, this.onRequest(client), (head) => {
+      const found = this.#route(head, client);
+      return "route" in found ? found.route : undefined;
+    });
   }
 
   /** A catch-all route is exempt, because a remote client can reach it under any other name. */

@@ -1,10 +1,12 @@
 /** What the engine knows about an application: its objects in the cluster, and the releases that declared them. */
 import { type ResourceReference, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
 import { isReason, type KubeObject } from "#api/index.ts";
-import type { ReleaseContext } from "./context.ts";
+import type { ConfigMap } from "#api/types/core.v1.ts";
+import { type ReleaseContext, ReleaseError } from "./context.ts";
 import { fieldManager, findEdits, type LiveState } from "./drift.ts";
 import { type RecordedRelease, readRecordedReleases } from "./history.ts";
 import {
+  configsUsedBy,
   findObject,
   isClaim,
   isConfig,
@@ -87,6 +89,19 @@ function isLookalike(object: KubeObject, history: readonly RecordedRelease[]): b
   return !managedFields.some(({ manager }) => manager === fieldManager) && !history.some(mayDeclare);
 }
 
+/** The leader compares these objects field by field, on its only thread. */
+export function requirePlannable(objects: readonly KubeObject[], configs = objects): void {
+  const others = objects.filter((each) => !isConfig(each));
+  const variableCount = (): number =>
+    others
+      .flatMap((each) => configsUsedBy(each, configs))
+      .reduce((sum, each) => sum + Object.keys((each as ConfigMap).data ?? {}).length, 0);
+  if (objects.length > 2000 || JSON.stringify(others).length > 8_000_000 || variableCount() > 50_000)
+    throw new ReleaseError(
+      "an application may have at most 2,000 objects, 8 MB of manifests, and 50,000 variables and files",
+    );
+}
+
 export interface DeclaredObject {
   readonly manifest: KubeObject;
   /** Undefined if no retained release has the object, in which case `manifest` is what was found. */
@@ -102,6 +117,10 @@ export interface DeclaredObject {
  * releases, so the newest release that an object matches wins. Pure.
  */
 export function declaredObjectsOf(state: ApplicationState): readonly DeclaredObject[] {
+  requirePlannable(
+    state.present.filter((each) => !isImmutableConfig(each)),
+    state.present,
+  );
   const live = releaseManifestsOf(state.present);
   const newestFirst = state.history.toReversed();
   return live.map((found) => {

@@ -13,11 +13,12 @@ import {
   isRejectedWorkload,
   mergePatch,
   removedManifestsOf,
+  requirePlannable,
   resourceOf,
 } from "./application.ts";
 import { ReleaseError } from "./context.ts";
 import { diffManifests } from "./diff.ts";
-import { declaredPartOf, fieldManager, isMoved, threeWayPatchOf, withControlledFields } from "./drift.ts";
+import { declaredPartOf, fieldManager, findEdits, isMoved, threeWayPatchOf, withControlledFields } from "./drift.ts";
 import { adoptImportedClaims } from "./imported-claims.ts";
 import {
   configContentOf,
@@ -65,7 +66,7 @@ export interface ManagedApplication extends ApplicationRef {
 export interface Declaration
   extends
     ReleaseSource,
-    Pick<Release, "rollbackTo" | "keptVariables" | "mixed" | "orphans" | "variables">,
+    Pick<Release, "rollbackTo" | "keptVariables" | "mixed" | "orphans" | "inputs">,
     Pick<VolumeComparison, "sourcePaths"> {
   /** Whether the deployment leaves some of the application's workloads alone, and so proves nothing about them. */
   readonly isPartial?: boolean | undefined;
@@ -97,7 +98,7 @@ export interface DeploymentPlan {
   readonly declaration: Declaration;
   /** What the history records. */
   readonly draft: Omit<Declaration, "applied" | "stale"> &
-    Pick<Release, "changes" | "revertedEdits"> & { readonly authors: readonly string[]; readonly historyLimit: number };
+    Pick<Release, "changes" | "replaces"> & { readonly authors: readonly string[]; readonly historyLimit: number };
   /** `declaration.applied`: as it is sent, as the server would return it, and as the release records it. */
   readonly written: readonly KubeObject[];
   readonly previews: readonly KubeObject[];
@@ -179,8 +180,6 @@ function objectsToWrite(state: ApplicationState, { applied, rollbackTo }: Declar
   });
 }
 
-const objectsMax = 2000;
-
 /** Writes everything except an existing workload's spec. */
 type ObjectWriter = (object: KubeObject, dryRun?: boolean) => Promise<KubeObject>;
 
@@ -204,8 +203,7 @@ export async function planRelease(
   found: ApplicationState,
   given: Declaration,
 ): Promise<DeploymentPlan> {
-  if (given.applied.length > objectsMax)
-    throw new ReleaseError(`an application may have at most ${objectsMax} objects`);
+  requirePlannable(given.applied);
   const { state, applied } = adoptImportedClaims(found, given.applied, application.warn);
   const declaration = { ...given, applied };
   const { stale } = declaration;
@@ -229,6 +227,7 @@ export async function planRelease(
     releaseManifestsOf(state.present),
     releaseManifestsOf([...previews, ...remaining, ...configs]),
   );
+  const last = state.history.findLast(({ release }) => isCompletedRelease(release));
   const newClaims = applied.filter((each) => isClaim(each) && !findObject(state.present, each));
   const risks = findRisks(state, declaration, recent);
   const edits = current.flatMap((each) => (findObject(applied, each.manifest) ? each.edits : []));
@@ -242,7 +241,7 @@ export async function planRelease(
     draft: {
       ...declaration,
       changes,
-      revertedEdits: edits.length > 0 || undefined,
+      replaces: last?.manifests && findEdits(last.manifests, state).length === 0 ? last.release.number : undefined,
       isPartial: declaration.isPartial && edits.length === 0,
       mixed: mixed.length > 0 ? mixed : undefined,
       authors: [

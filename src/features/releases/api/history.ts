@@ -72,9 +72,10 @@ export async function listReleases(context: History): Promise<readonly Release[]
 }
 
 /** Until 6773f193d, any editor could write a release. One that cannot be compared is damaged. */
-function manifestsIn(secret: Secret | undefined): readonly KubeObject[] | undefined {
+function manifestsIn(secret: Secret | undefined, { request }: Release): readonly KubeObject[] | undefined {
   try {
     const manifests = decodeManifests(secret?.data?.["manifests"]);
+    if (request) return manifests;
     const workloads = manifests?.filter(isWorkload) ?? [];
     diffManifests([], workloads.map(releaseManifestOf));
     return workloads.every((each) => typeof workloadImagesOf(each)[0] === "string") ? manifests : undefined;
@@ -101,7 +102,7 @@ export async function readRecordedReleases(context: History): Promise<readonly R
   return releases.map((release) => {
     const secret = items.find(({ metadata }) => metadata.name === recordNameOf(context, release).name);
     const digests = tryDecodeJson(dictionary(v.string()), decodeSecretText(secret?.data?.["digests"])) ?? {};
-    return { release, manifests: manifestsIn(secret), digests };
+    return { release, manifests: manifestsIn(secret, release), digests };
   });
 }
 

@@ -19,10 +19,11 @@ import {
 } from "#api/index.ts";
 import type { ConfigMap } from "#api/types/core.v1.ts";
 import { dictionary, type Infer, tryDecodeJson } from "#lib/base/schema/index.ts";
-import { errorMessage } from "#lib/base/index.ts";
+import { errorMessage, getKey } from "#lib/base/index.ts";
 import { type ReleaseContext, ReleaseError } from "./context.ts";
 import { deletePullPods, pullOnNode, type PullOptions, type PullOutcome } from "./pull-pod.ts";
 import type { ReleaseSource } from "./release.ts";
+import { stampsOf } from "./stamps.ts";
 
 const { configMaps } = resourceReferences;
 
@@ -60,10 +61,13 @@ const digestIn = (reference: string | undefined): string | undefined => referenc
 const idsOf = (entries: readonly LoadedImage[]): string =>
   [...new Set(entries.map(({ spec }) => spec.id))].sort().join();
 
-type BuildSource = Pick<ReleaseSource, "commit" | "subject">;
+/** `builtMs` makes each build a change, which the API server stamps. */
+type BuildSource = Pick<ReleaseSource, "commit" | "subject"> & { readonly builtMs?: number | undefined };
 
-const sourcesSchema = dictionary(v.object({ commit: v.optional(v.string()), subject: v.optional(v.string()) }));
-const sourcesIn = (stored: ConfigMap | undefined) =>
+const sourcesSchema = dictionary(
+  v.object({ commit: v.optional(v.string()), subject: v.optional(v.string()), builtMs: v.optional(v.number()) }),
+);
+export const sourcesIn = (stored: Pick<ConfigMap, "data"> | undefined) =>
   Object.entries(tryDecodeJson(sourcesSchema, stored?.data?.["sources"]) ?? {});
 
 function pinsIn(stored: ConfigMap | undefined): readonly (readonly [string, Pin])[] {
@@ -114,17 +118,19 @@ export class ImagePins {
   }
 
   /** Resolves `name` to the caller's own build, even if a concurrent build or load has moved the tag since. */
-  useBuild(name: string, digest: string, { commit, subject }: BuildSource = {}): void {
+  useBuild(name: string, digest: string, { commit, subject, builtMs }: BuildSource = {}): void {
     this.#builds.set(qualifyImageName(name), `${builtImageNameOf(this.#application, name)}@${digest}`);
     const resolved = digestIn(this.resolve(name))!;
-    this.#sources.set(resolved, { commit, subject });
+    this.#sources.set(resolved, { commit, subject, builtMs });
     this.#changed.add(resolved);
   }
 
-  /** Returns the commit from which the image was built. It is empty if unknown, and undefined if the image is no build. */
-  sourceOf(name: string): BuildSource | undefined {
+  /** Returns from which commit and by whom the image was built, as far as known, or undefined if it is no build. */
+  sourceOf(name: string): (BuildSource & { readonly stamp: string }) | undefined {
     const [tag, digest = ""] = this.resolve(name).split("@");
-    return tag === builtImageNameOf(this.#application, name) ? (this.#sources.get(digest) ?? {}) : undefined;
+    const source = this.#sources.get(digest);
+    const stamp = (source && getKey(stampsOf(this.#stored), digest)) ?? digest;
+    return tag === builtImageNameOf(this.#application, name) ? { ...source, stamp } : undefined;
   }
 
   /** Returns `NAME[:TAG]@DIGEST`, or `name` itself if its digest is not known. */

@@ -23,8 +23,8 @@ export const releaseSchema = v.object({
   request: v.optional(v.string()),
   /** The other users whose declarations it has kept. */
   authors: v.optional(v.array(v.string())),
-  /** When and by whom each stored variable had been set. */
-  variables: v.optional(dictionary(v.string())),
+  /** The versions of the stored variables and builds that its user has accepted. */
+  inputs: v.optional(dictionary(v.string())),
   /** Ends in `-dirty` if the checkout had uncommitted changes. */
   commit: v.optional(v.string()),
   /** The first line of the commit message. */
@@ -35,8 +35,8 @@ export const releaseSchema = v.object({
   status: v.picklist(["Deploying", "Succeeded", "Failed", "Canceled", "Applied", "Interrupted"]),
   /** The first line of the error. */
   message: v.optional(v.string()),
-  /** Whether the application had been changed by hand. */
-  revertedEdits: v.optional(v.boolean()),
+  /** The release that was running, whole and unedited, when this one began. */
+  replaces: v.optional(v.number()),
   /** For a rollback, the release that it restored. */
   rollbackTo: v.optional(v.number()),
   /** Whether that rollback has kept the variables that it found. */

@@ -59,7 +59,7 @@ export interface RequestStatus {
   readonly hasStarted?: boolean;
   readonly rollsBack?: boolean;
   /** A step without a subject is a warning. */
-  readonly steps?: readonly { readonly subject?: string; readonly text: string }[];
+  readonly steps?: readonly { readonly subject?: string; readonly text: string }[] | undefined;
   readonly unconfirmed?: readonly Risk[] | undefined;
 }
 

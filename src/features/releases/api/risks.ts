@@ -31,7 +31,15 @@ export interface Risk {
 export type AcceptedRisks = readonly Risk[] | "all";
 
 export const unacceptedRisksOf = (risks: readonly Risk[], accepted: AcceptedRisks): readonly Risk[] =>
-  accepted === "all" ? [] : risks.filter((risk) => !accepted.some((each) => equalJson(each, risk)));
+  accepted === "all" ? [] : risks.filter((risk) => !accepted.some((each) => covers(each, risk)));
+
+/** A release that a new leader resumes has fewer settings left to take over. */
+function covers(accepted: Risk, risk: Risk): boolean {
+  if (accepted.type !== risk.type || accepted.name !== risk.name) return false;
+  return risk.type === "author"
+    ? new Set(risk.items).isSubsetOf(new Set(accepted.items))
+    : equalJson(accepted.items, risk.items);
+}
 
 export function describeRisk({ type, name, items }: Risk): string {
   const [path, from, to] = items;

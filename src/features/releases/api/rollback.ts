@@ -85,13 +85,13 @@ export async function planRollback(
   const tasks = workloads.filter((each) => application.isTask(each, manifests, present));
   const notRerun = tasks.map(({ metadata }) => metadata.name!);
   const reverted = rollbackRisksOf(lastRun, plan.manifests).filter(({ name }) => !notRerun.includes(name));
-  const wasEdited = releases.findLast(({ rollbackTo }) => rollbackTo === undefined)?.revertedEdits;
-  const changed = plan.changes.filter(({ kind, action }) => isWorkload({ kind, metadata: {} }) && action !== "delete");
-  // An automatic rollback returns to what was running, unless that had been edited.
-  const authors = isAutomatic && !wasEdited ? [] : authorsOf(state, target);
+  // An automatic rollback adds nothing if it returns to exactly what was running.
+  const failed = releases.findLast(({ rollbackTo }) => rollbackTo === undefined);
+  const authors = isAutomatic && failed?.replaces === target.number ? [] : authorsOf(state, target);
+  const changed = [...new Set(plan.changes.map(({ name }) => name))];
   const ofOthers = await Promise.all([
     findHostRisks(application, manifests, present),
-    findAuthorRisks(application, () => changed.map(({ name }) => [name, authors])),
+    findAuthorRisks(application, () => changed.map((name) => [name, authors])),
   ]);
   return {
     ...plan,

@@ -25,11 +25,13 @@ export async function findHostRisks(
   return (await isAdministratorAmongTenants(client, namespace)) ? risks : [];
 }
 
+export const unknownAuthor = "an unknown user";
+
 /** Returns who may have written what a release declares. Pure. */
 export function authorsOf({ history, present }: ApplicationState, release: Release | undefined): readonly string[] {
   const recorded = history.find((each) => each.release === release);
   const isProven = release?.request && recorded && replacedConfigsOf(recorded, present).length === 0;
-  return isProven ? [release.user, ...(release.authors ?? [])] : ["an unknown user"];
+  return isProven ? [release.user, ...(release.authors ?? [])] : [unknownAuthor];
 }
 
 /** @param authorsByItem given the caller, returns who has chosen each setting that is taken over from the cluster */
@@ -37,7 +39,6 @@ export async function findAuthorRisks(
   { client, namespace }: Pick<ApplicationRef, "client" | "namespace">,
   authorsByItem: (user: string) => readonly (readonly [item: string, authors: readonly string[]])[],
 ): Promise<readonly Risk[]> {
-  if (authorsByItem("").length === 0) return [];
   const user = await readUserName(client);
   const foreign = authorsByItem(user).flatMap(([item, authors]) =>
     authors.filter((each) => each !== user).map((name) => ({ name, item })),

@@ -1,17 +1,20 @@
-/** The Releases admission plugin: it stamps who asks for a release or stores a variable, and guards the history. */
-import * as v from "valibot";
-import { releaseOfLabel, variableAuthorsAnnotation } from "#api/application/index.ts";
-import { type Draft, forbidden } from "#api/index.ts";
+/** The Releases admission plugin: it stamps who asks for a release, stores a variable or builds an image, and guards the history. */
+import { releaseOfLabel } from "#api/application/index.ts";
+import { type Draft, forbidden, type KubeObject } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "#apiserver/index.ts";
-import { equalJson, getKey, mapValues } from "#lib/base/index.ts";
-import { dictionary, tryDecodeJson } from "#lib/base/schema/index.ts";
+import { equalJson } from "#lib/base/index.ts";
+import { sourcesIn } from "../api/image-pins.ts";
 import { delegatedSubjectOf, isOpenRequest, type ReleaseRequest, releaseRequests } from "../api/request.ts";
+import { stampsAnnotation, stampsOf } from "../api/stamps.ts";
 
 export const releaseAdmissionPlugins = [releases];
 
 const openRequestsMax = 30;
-const ownName = /^(?:compose|deploy)-[-a-z0-9]+\.(release-\d+|env|lock)$/;
+const stampsMax = 1000;
+/** Padding would leave no room for the outcome. */
+const metadataCharactersMax = 10_000;
+const ownName = /^(?:compose|deploy)-[-a-z0-9]+\.(release-\d+|env|images|lock)$/;
 
 function subjectOf({ definition: { group, plural }, subresource, object, old }: AdmissionRequest) {
   if (subresource !== "" || object === undefined) return undefined;
@@ -22,7 +25,7 @@ function subjectOf({ definition: { group, plural }, subresource, object, old }: 
   if (!isConfig) return suffix === "lock" ? "lock" : undefined;
   const isLabeled = [object, old].some((each) => each?.metadata.labels?.[releaseOfLabel] !== undefined);
   if (isLabeled || suffix?.startsWith("release-")) return "record";
-  return suffix === "env" && plural === "secrets" ? "variables" : undefined;
+  return suffix === (plural === "secrets" ? "env" : "images") ? "inputs" : undefined;
 }
 
 function releases(context: PluginContext): AdmissionPlugin {
@@ -45,9 +48,9 @@ function releases(context: PluginContext): AdmissionPlugin {
     async admit(request, reinvocation) {
       const { object, old, user, namespace } = request;
       const time = new Date(context.clock.now()).toISOString();
-      if (subjectOf(request) === "variables") {
-        const isRestored = !old && object!.metadata.annotations?.[variableAuthorsAnnotation];
-        if (!isRestored || !(await mayWriteHistory(request))) stampVariables(object!, old, `${time} ${user.username}`);
+      if (subjectOf(request) === "inputs") {
+        const isRestored = !old && object!.metadata.annotations?.[stampsAnnotation];
+        if (!isRestored || !(await mayWriteHistory(request))) stampEntries(object!, old, `${time} ${user.username}`);
       }
       const { metadata, spec } = object as Draft<ReleaseRequest>;
       if (subjectOf(request) !== "request" || !spec || reinvocation.isSecondRound) return;
@@ -68,30 +71,47 @@ function releases(context: PluginContext): AdmissionPlugin {
       const requests = subject === "request" ? (context.list(resource, namespace) as readonly ReleaseRequest[]) : [];
       if (requests.filter(isOpenRequest).length >= openRequestsMax)
         throw refuse(`the namespace already has ${openRequestsMax} unfinished releases`);
-      if (subject === "record" && !(old && isSameRecord(object!, old)) && !(await mayWriteHistory(request)))
+      const { annotations, ...rest } = object!.metadata;
+      const isPadded = JSON.stringify([rest, subject === "request" && annotations]).length > metadataCharactersMax;
+      if (subject === "request" && isPadded) throw refuse("its metadata is too large");
+      if (
+        subject === "record" &&
+        (!old || isPadded || !isSameRecord(object!, old)) &&
+        !(await mayWriteHistory(request))
+      )
         throw refuse("only the cluster writes the history of releases");
     },
   };
 }
 
 /** Owners may change, and finalizers may be removed. */
-function isSameRecord(next: Draft<Secret>, old: Draft<Secret>): boolean {
-  const contentOf = ({ data, immutable, metadata: { labels, annotations } }: Draft<Secret>) => ({
-    data,
-    immutable,
-    labels,
-    annotations,
-  });
+function isSameRecord(next: KubeObject, old: KubeObject): boolean {
+  const contentOf = ({ metadata: { labels, annotations }, ...rest }: KubeObject) => ({ ...rest, labels, annotations });
   const { finalizers = [] } = next.metadata;
   return (
     equalJson(contentOf(next), contentOf(old)) && finalizers.every((each) => old.metadata.finalizers?.includes(each))
   );
 }
 
-function stampVariables({ metadata, data }: Draft<Secret>, old: Draft<Secret> | undefined, stamp: string): void {
-  const stamps = tryDecodeJson(dictionary(v.string()), old?.metadata.annotations?.[variableAuthorsAnnotation]) ?? {};
-  const next = mapValues(data, (value, name) =>
-    value === getKey(old?.data ?? {}, name) ? getKey(stamps, name) : stamp,
-  );
-  metadata.annotations = { ...metadata.annotations, [variableAuthorsAnnotation]: JSON.stringify(next) };
+/** A removed entry keeps a stamp, because removing a variable changes a deployment too. */
+function stampEntries(object: Draft<Secret>, old: Draft<Secret> | undefined, stamp: string): void {
+  const entriesOf = (each: Draft<Secret> | undefined): ReadonlyMap<string, string> =>
+    new Map(
+      object.kind === "Secret"
+        ? Object.entries(each?.data ?? {})
+        : sourcesIn(each).map(([key, value]) => [key, JSON.stringify(value)]),
+    );
+  const before = entriesOf(old);
+  const after = entriesOf(object);
+  const changed = new Set([...before.keys(), ...after.keys()].filter((key) => before.get(key) !== after.get(key)));
+  const stamps = [
+    ...Object.entries(stampsOf(old)).filter(([key]) => !changed.has(key)),
+    ...Array.from(changed, (key) => [key, stamp]),
+  ];
+  if (stamps.length === 0) delete object.metadata.annotations?.[stampsAnnotation];
+  else
+    object.metadata.annotations = {
+      ...object.metadata.annotations,
+      [stampsAnnotation]: JSON.stringify(Object.fromEntries(stamps.slice(-stampsMax))),
+    };
 }

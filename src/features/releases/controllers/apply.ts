@@ -44,11 +44,11 @@ export interface PlannedIntent extends SourcePlan {
   checkImages(): Promise<void>;
 }
 
-export async function planIntent(driver: ReleaseDriver, intent: Intent, isResumed: boolean): Promise<PlannedIntent> {
+export async function planIntent(driver: ReleaseDriver, intent: Intent): Promise<PlannedIntent> {
   if (intent.action !== "Rollback") {
     const planned =
       intent.action === "Deploy"
-        ? await driver.planSource(intent.source, isResumed)
+        ? await driver.planSource(intent.source)
         : {
             plan: await planScale(driver, intent.name, intent.replicas),
             rollOut: (rollout: Rollout) => driver.restore(rollout, []),
@@ -114,7 +114,6 @@ export async function applyPlan(driver: ReleaseDriver, planned: SourcePlan, atte
   const marked = draft.mixed ? [] : present.filter(({ metadata }) => metadata.annotations?.[mixedReleaseAnnotation]);
   const unmarked = { metadata: { annotations: { [mixedReleaseAnnotation]: null } } };
   await Promise.all(marked.map((each) => mergePatch(driver, each, unmarked)));
-  if (!attempt.waits) await planned.monitor?.();
 }
 
 export async function deleteUnusedObjects(

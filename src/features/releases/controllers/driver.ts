@@ -15,7 +15,7 @@ export type ReleaseTool = (
 
 export interface ReleaseDriver extends ManagedApplication {
   /** Plans an order's source against the current state. The source is untrusted. */
-  planSource(source: unknown, isResumed: boolean): Promise<SourcePlan>;
+  planSource(source: unknown): Promise<SourcePlan>;
   /** Deletes a workload, and waits until its pods are gone. */
   removeWorkload(workload: KubeObject): Promise<void>;
   /** Writes the workloads of a recorded release, without running its tasks, and waits until they work. */

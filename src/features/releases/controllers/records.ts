@@ -34,11 +34,11 @@ const { configMaps, secrets } = resourceReferences;
 
 /**
  * Records a release before its first change. A deployment without changes is recorded only if it completes a failed one,
- * or if the history does not describe what runs.
+ * if the history does not describe what runs, or if its user has confirmed the settings of another.
  */
 export async function beginRelease(
   context: History,
-  { state: { history }, draft, manifests }: DeploymentPlan,
+  { state: { history }, draft, manifests, risks }: DeploymentPlan,
   { request, user, nowMs }: { readonly request: string; readonly user: string; readonly nowMs: number },
 ): Promise<Release | undefined> {
   const { client, application } = context;
@@ -48,7 +48,8 @@ export async function beginRelease(
     history.find(({ release }) => release.number === draft.rollbackTo),
   ].find((each) => each?.manifests && diffManifests([...each.manifests, ...configs], manifests).length === 0);
   const isRecorded = twin !== undefined && twin === history.at(-1) && twin.release.status === "Succeeded";
-  if (draft.changes.length === 0 && (isRecorded || draft.isPartial)) return undefined;
+  const isConfirmation = risks.some(({ type }) => type === "author");
+  if (draft.changes.length === 0 && !isConfirmation && (isRecorded || draft.isPartial)) return undefined;
   const release = v.parse(releaseSchema, {
     ...draft,
     number: (history.at(-1)?.release.number ?? 0) + 1,
@@ -58,6 +59,10 @@ export async function beginRelease(
     status: "Deploying",
     message: undefined,
     authors: orUndefined(draft.authors.filter((each) => each !== user)),
+    inputs:
+      Object.keys(draft.inputs ?? {}).length > 0 || history.some((each) => each.release.inputs)
+        ? draft.inputs
+        : undefined,
     orphans: orUndefined(draft.orphans),
     sameAs: twin && contentIdOf(twin.release),
     configNames: configs.map(({ metadata }) => metadata.name!),

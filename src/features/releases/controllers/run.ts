@@ -4,22 +4,20 @@
  *
  *     read the order ─► plan ─► check risks ─► record ─► apply ─► record the outcome ─► roll back, if asked to
  */
-import { type Client, createClient, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
+import { type Client, createClient, undefinedIfNotFound } from "#api/client/index.ts";
 import { ApiError, isReason, parseTime } from "#api/index.ts";
 import { delegationHeader } from "#api/kubun/index.ts";
 import type { ControllerContext } from "#control/controllers/public.ts";
-import { concatBytes, errorMessage, repeat, shortLine, sleep, untilAborted } from "#lib/base/index.ts";
+import { errorMessage, repeat, shortLine, sleep, untilAborted } from "#lib/base/index.ts";
 import {
   delegatedSubjectOf,
   describeRisk,
-  digestOf,
   type History,
   type Intent,
   isCompletedRelease,
   isOpenRequest,
   listReleases,
   type Order,
-  orderPartName,
   type Release,
   ReleaseError,
   type ReleaseRequest,
@@ -30,6 +28,7 @@ import {
 } from "../api/index.ts";
 import { applyPlan, deleteUnusedObjects, planIntent } from "./apply.ts";
 import type { ReleaseDriver, ReleaseOptions, ReleaseTool } from "./driver.ts";
+import { readOrder } from "./order.ts";
 import { verdictOf } from "./patience.ts";
 import { beginRelease, closeAbandonedReleases, endRelease, markIfMixed, type ReleaseOutcome } from "./records.ts";
 
@@ -54,14 +53,15 @@ class UnconfirmedError extends ReleaseError {
   }
 }
 
-const stepsMax = 1000;
+const stepsMax = 1500;
+const stepCharactersMax = 100_000;
 const retriesMax = 6;
 const queuedMsMax = 12 * 60 * 60_000;
 
 const isPassing = (error: unknown): boolean =>
   error instanceof ApiError && (error.code >= 500 || error.code === 429 || isReason(error, "Conflict"));
 
-/** Does nothing if the request is gone, or another one has its name. */
+/** Does nothing if the request is gone. */
 export async function writeRequestStatus(
   client: Client,
   { metadata }: ReleaseRequest,
@@ -72,7 +72,7 @@ export async function writeRequestStatus(
     { op: "add", path: "/status", value: status },
   ];
   const written = client.patch(releaseRequests, metadata, patch, { type: "json", subresource: "status" });
-  await written.catch((error: unknown) => (isReason(error, "NotFound", "Invalid") ? undefined : Promise.reject(error)));
+  await written.catch((error: unknown) => (isReason(error, "NotFound") ? undefined : Promise.reject(error)));
 }
 
 export class ReleaseRun {
@@ -117,8 +117,11 @@ export class ReleaseRun {
     );
     stopped.throwIfAborted();
     if (outcome.phase !== "Succeeded") await closeAbandonedReleases(this.#history, outcome);
-    this.#status = { ...this.#status, ...outcome, message: outcome.message?.slice(0, 100_000), endTime: now() };
-    await this.#save();
+    const { phase, message } = outcome;
+    // The queue waits for this write, so an outcome that is too large is stored without its details.
+    await this.#save({ ...outcome, endTime: now() }).catch(() =>
+      this.#save({ phase, message: message?.slice(0, 2000), unconfirmed: undefined, steps: undefined }),
+    );
   }
 
   async #retrying(isResumed: boolean, work: (isRepeat: boolean) => Promise<Outcome>): Promise<Outcome> {
@@ -158,7 +161,7 @@ export class ReleaseRun {
     if (isOvertaken || (!isResumed && nowMs - submittedMs > queuedMsMax))
       throw new Cancellation("its request is out of date; deploy again");
 
-    const order = await this.#readOrder();
+    const order = await readOrder(this.#authorClient(this.#context.stopped), this.request);
     const isRecovering = this.#status.rollsBack && first?.status === "Failed";
     const outcome = isRecovering
       ? { ...this.#status, phase: "Failed" as const }
@@ -203,24 +206,6 @@ export class ReleaseRun {
     });
   }
 
-  async #readOrder(): Promise<Order> {
-    const {
-      metadata: { namespace, name },
-      spec,
-    } = this.request;
-    const client = this.#authorClient(this.#context.stopped);
-    const parts = Array.from({ length: spec.parts }, async (_, index) => {
-      const secret = await undefinedIfNotFound(
-        client.get(resourceReferences.secrets, { namespace, name: orderPartName(name, index) }),
-      );
-      return Uint8Array.fromBase64(secret?.data?.["order"] ?? "");
-    });
-    const text = new TextDecoder().decode(concatBytes(await Promise.all(parts)));
-    if (digestOf(text) !== spec.digest)
-      throw new ReleaseError("the Secrets of the request were changed or deleted; deploy again");
-    return JSON.parse(text) as Order;
-  }
-
   /** Rejects only with an error that may pass. */
   async #attempt(order: Order, intent: Intent, resumed: Release | undefined, isResumed: boolean): Promise<Outcome> {
     const { world, stopped, options } = this.#context;
@@ -234,9 +219,11 @@ export class ReleaseRun {
     let rollsBack: (() => boolean) | undefined;
     try {
       const driver = await this.#open(order, signal);
-      const planned = await planIntent(driver, intent, isResumed);
+      const planned = await planIntent(driver, intent);
       const { plan } = planned;
-      const risks = resumed ? [] : unacceptedRisksOf(plan.risks, order.accepted);
+      // The other risks compare with the state before the release, which is gone.
+      const found = plan.risks.filter(({ type }) => !resumed || type === "author" || type === "host");
+      const risks = unacceptedRisksOf(found, order.accepted);
       if (risks.length > 0) throw new UnconfirmedError(risks);
       if (!resumed) await planned.checkImages();
       const { metadata, spec } = this.request;
@@ -245,7 +232,7 @@ export class ReleaseRun {
       release ??= await beginRelease(this.#history, plan, author);
       this.#update({ release: this.#status.release ?? release?.number });
       rollsBack = planned.rollsBack;
-      await applyPlan(driver, planned, {
+      const applying = applyPlan(driver, planned, {
         ...options,
         release,
         startTime: new Date(parseTime(this.#status.startTime)! + Number(isRecovery)).toISOString(),
@@ -255,6 +242,8 @@ export class ReleaseRun {
         isAwaited: () => this.successors.length > 0,
         awaitTask: () => this.#awaitTask(),
       });
+      await untilAborted(applying, signal);
+      if (!order.waits && !isRecovery) await planned.monitor?.();
       stopped.throwIfAborted();
       if (release) await endRelease(this.#history, release, { phase: "Succeeded" }, historyLimit);
       await deleteUnusedObjects(driver, plan).catch(
@@ -329,7 +318,10 @@ export class ReleaseRun {
     const { steps = [] } = this.#status;
     // A new leader repeats the steps.
     const isNew = !steps.some(({ subject, text }) => subject === step.subject && text === step.text);
-    if (isNew) this.#update(steps.length < stepsMax ? { steps: [...steps, step] } : {});
+    if (isNew)
+      this.#update(
+        steps.length < stepsMax && JSON.stringify(steps).length < stepCharactersMax ? { steps: [...steps, step] } : {},
+      );
   }
 
   /** Counts as progress. `#watch` repeats a write that fails. */

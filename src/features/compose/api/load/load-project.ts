@@ -117,7 +117,10 @@ export function loadProject(request: LoadRequest): LoadedProject {
     project: withoutUnusedResources(project),
     withAllProfiles: whole,
     hasStoredHosts: loader.hasStoredHosts,
-    blanks: { texts: [...loader.blankTexts], names: Object.values(project.services).flatMap(unsetEnvironmentOf) },
+    blanks: {
+      texts: [...loader.blankTexts],
+      names: [...new Set(Object.values(project.services).flatMap(unsetEnvironmentOf))],
+    },
     directory,
     environment,
     localEnvironment,

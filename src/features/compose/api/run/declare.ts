@@ -14,24 +14,32 @@ import {
   isProtectedRoute,
   isWorkload,
   kindNameKey,
-  referencedBy,
   type Release,
   type ReleaseSource,
   removedManifestsOf,
   removesRoute,
   resourceOf,
   type Risk,
+  unknownAuthor,
   volumeRisksOf,
 } from "#features/releases/api/index.ts";
 import { equalJson, getKey, mapValues } from "#lib/base/index.ts";
 import { type ConvertedProject, type ConvertedService, objectsInApplyOrder } from "../convert/convert.ts";
+import { serviceImageOf } from "../convert/container.ts";
+import type { Project } from "../model.ts";
 import { composeAnnotations, composeServiceOf, toDnsLabel } from "../names.ts";
 import { adaptToLiveClaim, findClassChanges } from "./claims.ts";
 import { findSplitVolumeRisks, imageMoveRisksOf } from "./data-risks.ts";
 import type { ProjectHandle } from "./observer.ts";
 import type { ComposeOperation } from "./workloads.ts";
 
-export type DeclaredProject = Omit<ConvertedProject, "warnings" | "retarget" | "images">;
+export interface DeclaredProject extends Omit<
+  ConvertedProject,
+  "warnings" | "retarget" | "images" | "variableAuthors"
+> {
+  /** What the project takes from the cluster, each with a version and its author, if known. */
+  readonly inputs: Readonly<Record<string, string>>;
+}
 
 export interface UpOptions extends Pick<ComposeOperation, "timeoutSeconds"> {
   /** The services to start. Dependencies that are not listed are not waited for. */
@@ -57,27 +65,42 @@ export interface ProjectSource extends Omit<DeclaredProject, "services"> {
   readonly options: UpOptions;
 }
 
+const variablePrefix = "the stored variable ";
+
 /** Leaves out what only the client needs, such as build arguments. */
-export function sourceOf(converted: ConvertedProject, options: UpOptions): ProjectSource {
-  const { warnings: _, retarget: __, images: ___, ...conversion } = converted;
-  const { name, volumes, services } = conversion.project;
-  const project = {
-    name,
-    volumes,
-    services: mapValues(services, ({ depends_on, deploy }) => ({ depends_on, deploy })),
-  };
+export function declaredProjectOf(converted: ConvertedProject): DeclaredProject {
+  const { warnings: _, retarget: __, images, variableAuthors = {}, project, ...rest } = converted;
+  const inputs = [
+    ...Object.entries(variableAuthors).map(([name, stamp]) => [variablePrefix + name, stamp] as const),
+    ...Object.entries(project.services).flatMap(([name, service]) => {
+      const built = images?.sourceOf(serviceImageOf({ project, name, service }));
+      return built ? [[`the image of ${name}`, built.stamp] as const] : [];
+    }),
+  ];
+  const services = mapValues(project.services, ({ depends_on, deploy }) => ({ depends_on, deploy }));
   return {
-    ...conversion,
-    project: project as ConvertedProject["project"],
-    services: [...conversion.services],
-    options,
+    ...rest,
+    project: { name: project.name, volumes: project.volumes, services } as Project,
+    inputs: Object.fromEntries(inputs),
   };
 }
 
-export const projectOf = (source: ProjectSource): DeclaredProject => ({
-  ...source,
-  services: new Map(source.services),
-});
+/** Returns who has changed each input since the user's own last release. Pure. */
+function changedInputsOf(
+  { history }: ApplicationState,
+  { inputs }: DeclaredProject,
+  user: string,
+): readonly (readonly [string, readonly string[]])[] {
+  const known = history.findLast(({ release }) => release.user === user && release.inputs)?.release.inputs ?? {};
+  const names = new Set([
+    ...Object.keys(inputs),
+    ...Object.keys(known).filter((name) => name.startsWith(variablePrefix)),
+  ]);
+  const authorOf = (name: string): string => /^\S+ (.+)/s.exec(getKey(inputs, name) ?? "")?.[1] ?? unknownAuthor;
+  return [...names].flatMap((name) =>
+    getKey(known, name) === getKey(inputs, name) ? [] : [[name, [authorOf(name)]] as const],
+  );
+}
 
 /** Changes nothing. */
 export async function declareProject(
@@ -89,8 +112,9 @@ export async function declareProject(
   const { present, history } = state;
   const { declaration, names } = declare(state, conversion, options);
   const { applied } = declaration;
-  // A new value of a variable leads to a Secret that nothing uses yet.
-  const isNew = !applied.filter(isImmutableConfig).every(referencedBy(present.filter(isWorkload)));
+  const hasInputs = [conversion, ...history.map(({ release }) => release)].some(
+    ({ inputs = {} }) => Object.keys(inputs).length > 0,
+  );
   if ((options.orphans ?? "warn") === "warn")
     warnOfOrphans(handle, conversion, { workloads: present.filter(isWorkload) });
   for (const name of servicesWithUnappliedProtection(conversion, present, applied))
@@ -102,15 +126,7 @@ export async function declareProject(
     findClassChanges(handle, objectsInApplyOrder(conversion, names), present),
     conversion.hasStoredHosts ? findHostRisks(handle, applied, present) : [],
     findSplitVolumeRisks(handle, conversion, { ...state, applied }),
-    findAuthorRisks(handle, (user) => {
-      const known =
-        history.findLast(({ release }) => release.request && release.user === user && release.variables)?.release
-          .variables ?? {};
-      const changed = Object.entries(isNew ? (conversion.variableAuthors ?? {}) : {}).filter(
-        ([name, stamp]) => getKey(known, name) !== stamp,
-      );
-      return changed.map(([name, stamp]) => [`the stored variable ${name}`, [stamp.replace(/^\S+ /, "")]]);
-    }),
+    hasInputs ? findAuthorRisks(handle, (user) => changedInputsOf(state, conversion, user)) : [],
   ]);
   const ofData = [
     ...imageMoveRisksOf([...present, ...removedManifestsOf(state)], applied),
@@ -118,7 +134,7 @@ export async function declareProject(
   ];
   return {
     ...declaration,
-    variables: isNew ? conversion.variableAuthors : undefined,
+    inputs: conversion.inputs,
     problems: [...externals, ...classes],
     risks: [...ofData, ...risks.flat()],
   };
@@ -201,6 +217,7 @@ export function warnOfReplacedRelease(
   latest: Release | undefined,
   { source }: ReleaseSource = {},
 ): void {
+  if (latest?.status === "Deploying") return;
   if (latest?.rollbackTo !== undefined)
     warn(
       `${latest.user} rolled ${project} back to release ${latest.rollbackTo}; this replaces it with the current files`,

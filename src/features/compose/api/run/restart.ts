@@ -22,9 +22,11 @@ import {
 import { waitForService } from "./wait.ts";
 import { serviceTemplateOf } from "../convert/pod-template.ts";
 
+type Services = Pick<ConvertedProject, "services">;
+
 export interface StartOptions {
   /** The project as its files are now. Only the contents of mounted files are taken from it, as in Docker. */
-  readonly conversion?: ConvertedProject | undefined;
+  readonly conversion?: Services | undefined;
 }
 
 /**
@@ -59,7 +61,7 @@ export async function start(
 export async function startWorkload(
   operation: ComposeOperation,
   workload: Workload,
-  conversion?: ConvertedProject,
+  conversion?: Services,
 ): Promise<boolean> {
   if (isServiceDown(operation.before, workload)) {
     await rerun(operation, workload, conversion);
@@ -112,11 +114,7 @@ export const restartsWithDependency = (workload: Workload, services: readonly st
   restartDependenciesOf(workload).some((name) => services.includes(name));
 
 /** Gives the workload new pods, with the current contents of its mounted files. */
-async function rerun(
-  operation: ComposeOperation,
-  workload: Workload,
-  conversion: ConvertedProject | undefined,
-): Promise<void> {
+async function rerun(operation: ComposeOperation, workload: Workload, conversion: Services | undefined): Promise<void> {
   const { handle } = operation;
   const next = conversion?.services.get(composeServiceOf(workload)!);
   const edited = next && editedFilesOf(podSpecOf(workload), { pod: podSpecOf(next.workload), objects: next.objects });

@@ -1,10 +1,9 @@
 /** Keeps a project's variables in a Secret, so that its users need no `.env`. */
-import * as v from "valibot";
 import { ensureNamespace, ignoreAlreadyExists, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
-import { decodeSecretText, encodeSecretText, variableAuthorsAnnotation } from "#api/application/index.ts";
+import { decodeSecretText, encodeSecretText } from "#api/application/index.ts";
 import { mapValues } from "#lib/base/index.ts";
-import { dictionary, tryDecodeJson } from "#lib/base/schema/index.ts";
+import { stampsOf } from "#features/releases/api/index.ts";
 import type { LoadedProject } from "../load/load-project.ts";
 import { ComposeError } from "../diagnostics.ts";
 import { selectsProject } from "../load/variable-origins.ts";
@@ -26,10 +25,7 @@ export async function loadWithStoredVariables<T extends LoadedProject>(
   load: (stored: StringMapping) => T,
 ): Promise<T> {
   const secret = await readSecret(handle);
-  const variableAuthors = tryDecodeJson(
-    dictionary(v.string()),
-    secret?.metadata.annotations?.[variableAuthorsAnnotation],
-  );
+  const variableAuthors = { ...mapValues(secret?.data, () => ""), ...stampsOf(secret) };
   return { ...load(mapValues(secret?.data, (value) => decodeSecretText(value))), variableAuthors };
 }
 

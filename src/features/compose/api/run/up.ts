@@ -17,7 +17,13 @@ import type { Workload } from "../convert/workload.ts";
 import { composeServiceOf } from "../names.ts";
 import { composeApplicationOf } from "./application.ts";
 import { revisionOf } from "./conditions.ts";
-import { declareProject, sourceOf, type UpOptions, warnOfReplacedRelease } from "./declare.ts";
+import {
+  declareProject,
+  declaredProjectOf,
+  type ProjectSource,
+  type UpOptions,
+  warnOfReplacedRelease,
+} from "./declare.ts";
 import { pinProjectImages } from "./images.ts";
 import { type ProjectHandle, takeProjectSnapshot } from "./observer.ts";
 import { restartsWithDependency } from "./restart.ts";
@@ -35,7 +41,12 @@ export async function up(
 ): Promise<number | undefined> {
   const conversion = await inspectImages(handle, given, options);
   for (const warning of conversion.warnings) if (!given.warnings.includes(warning)) handle.warn(warning);
-  const source = sourceOf(conversion, { ...options, attachments: attachmentsOf?.(conversion) });
+  const attachments = attachmentsOf?.(conversion);
+  const source: ProjectSource = {
+    ...declaredProjectOf(conversion),
+    services: [...conversion.services],
+    options: { ...options, attachments },
+  };
   return submitRelease(composeApplicationOf(handle), { action: "Deploy", source }, submission);
 }
 
@@ -63,7 +74,10 @@ export async function findUpRisks(
   options: UpOptions,
 ): Promise<readonly Risk[]> {
   // The leader repeats the warnings.
-  return findRisks(state, await declareProject({ ...handle, warn: () => undefined }, state, conversion, options));
+  return findRisks(
+    state,
+    await declareProject({ ...handle, warn: () => undefined }, state, declaredProjectOf(conversion), options),
+  );
 }
 
 export interface UpPreview {
@@ -89,7 +103,7 @@ export async function previewUp(
   const { changes, risks, edits } = await planRelease(
     application,
     state,
-    await declareProject(handle, state, conversion, options),
+    await declareProject(handle, state, declaredProjectOf(conversion), options),
   );
   if (changes.length > 0) warnOfReplacedRelease(handle, state.history.at(-1)?.release, options.source);
   const running = before.workloads.filter((each) => !isServiceDown(before, each));
