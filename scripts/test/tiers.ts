@@ -126,7 +126,7 @@ export const tierRules: readonly Row[] = [
   ["test/releases/interruptions", "full", "binary", "docker"],
   ["test/releases/sequences", "full", "binary", "docker", "restic"],
   ["test/compose/sequences", "full", "binary", "docker", "docker-compose"],
-  ["test/compose/{commands,nodes}", "full", "binary"],
+  ["test/compose/{commands,files,nodes,routes}", "full", "binary"],
   ["test/compose/*", "full", "binary", "applications"],
   ["test/e2e/{local,volume-transfer}", "full", "binary", "docker"],
   ["test/e2e/push", "full", "binary", "docker", "skopeo"],

@@ -71,8 +71,9 @@ export async function writeImages(directory: string): Promise<string> {
 }
 
 /**
- * Writes an archive of two busybox images, and returns its path. `server:1` serves `$VERSION` on port 80, and exits with
- * 3 on SIGUSR1. It logs its starts and stops to /tmp/events. `stateful:1` also has the `VOLUME` /data.
+ * Writes an archive of busybox images, and returns its path. `server:1` serves `$VERSION` on port 80, and exits with
+ * 3 on SIGUSR1. It logs its starts and stops to /tmp/events. `stateful:1` also has the `VOLUME` /data, and `exposing:1`
+ * serves on port 8080, its only `EXPOSE`.
  */
 export async function writeBusyboxImages(directory: string): Promise<string> {
   const layer = await busyboxTar();
@@ -83,7 +84,15 @@ trap 'note stop; exit 0' TERM; trap 'exit 3' USR1; trap 'touch /tmp/reloaded' HU
 note start; mkdir -p /tmp/www; echo "$VERSION" > /tmp/www/index.html; cat /proc/sys/kernel/random/uuid > /tmp/instance
 httpd -p 80 -h /tmp/www; while :; do sleep 3600 & wait; done`;
   const config = { Env: ["PATH=/bin"], Cmd: ["sh", "-c", script] };
-  return writeArchive(directory, [hex], { "server:1": config, "stateful:1": { ...config, Volumes: { "/data": {} } } });
+  return writeArchive(directory, [hex], {
+    "server:1": config,
+    "stateful:1": { ...config, Volumes: { "/data": {} } },
+    "exposing:1": {
+      ...config,
+      Cmd: ["sh", "-c", script.replace("-p 80", "-p 8080")],
+      ExposedPorts: { "8080/tcp": {} },
+    },
+  });
 }
 
 /** `layers` are the digests of the files in the subdirectory `content`. */
