@@ -40,7 +40,9 @@ async function submitAndDie(project: Project, services: Record<string, object>, 
 
 const untilStep = (project: Project, step: string) =>
   cluster.waitFor(async () =>
-    (await requestsOf(project))[0]?.status?.steps?.some(({ subject, text }) => `${subject} ${text}` === step),
+    (await requestsOf(project))
+      .flatMap(({ status }) => status?.steps ?? [])
+      .some(({ subject, text }) => `${subject} ${text}` === step),
   );
 
 test("a release whose client is killed succeeds, and leaves no order behind", async () => {
