@@ -3,7 +3,7 @@
  * later starts.
  */
 import { removeWorkerKeys } from "#cluster/certificates/index.ts";
-import { equalJson, errorMessage, useClusterFormat, type World } from "#lib/base/index.ts";
+import { equalJson, errorMessage, shellQuoteIfNeeded, useClusterFormat, type World } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { setOomScoreAdj } from "#lib/linux/io.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
@@ -213,6 +213,8 @@ async function undo(
 ): Promise<void> {
   const { undoFirstStart } = await import("./maintenance/reset.ts");
   await undoFirstStart(config.dataDirectory, checked, cleanup).catch((error: unknown) => {
-    world.log.warn(`failed to clean up; run "agent reset --data-dir ${config.dataDirectory}"`, { error });
+    world.log.warn(`failed to clean up; run "agent reset --data-dir ${shellQuoteIfNeeded(config.dataDirectory)}"`, {
+      error,
+    });
   });
 }

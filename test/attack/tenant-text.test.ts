@@ -47,6 +47,6 @@ test("a tenant's text cannot forge a line, a mention or a link in alerts and sta
   for (const text of [bodyOf("ntfy"), ...problems.map((each) => formatProblem(catalog, each, nowMs))])
     expect(text).not.toMatch(/^CRITICAL Node|[^\P{C}\n]|\u2028/mu);
   expect(bodyOf("ntfy")).toContain('Why: "x CRITICAL');
-  expect(bodyOf("slack")).not.toMatch(/@jane|\]\(|`|\*now\*/);
+  expect(bodyOf("slack").replaceAll(/`[^`\s]+`/g, "")).not.toMatch(/@jane|\]\(|`|\*now\*/);
   expect(JSON.stringify(begun).length).toBeLessThan(4_000);
 });

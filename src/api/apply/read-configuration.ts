@@ -1,6 +1,5 @@
 /** Reads the body of an apply request: a partial object in YAML or JSON. */
-import { isJsonObject, type JsonObject, parseJson } from "#lib/base/index.ts";
-import { decodeYamlText } from "#lib/yaml/index.ts";
+import { decodeText, isJsonObject, type JsonObject, parseJson, TextError } from "#lib/base/index.ts";
 import { DecodeError } from "../codec/errors.ts";
 import { countKeys } from "../codec/json-scan.ts";
 import { countKeysOf } from "../codec/read-object.ts";
@@ -16,8 +15,8 @@ export interface ParsedApplyConfiguration {
 
 /** Throws a 400 error if the body is not a YAML or JSON object. */
 export function parseApplyConfiguration(bytes: Uint8Array): ParsedApplyConfiguration {
-  const text = decodeYamlText(bytes);
   try {
+    const text = decodeText(bytes, "the document");
     const { value, problems, warning } = parseAsJson(text) ?? parseYaml(text);
     const object = value ?? {};
     if (!isJsonObject(object)) {
@@ -29,7 +28,8 @@ export function parseApplyConfiguration(bytes: Uint8Array): ParsedApplyConfigura
     countKeysOf(object); // rejects excessive nesting
     return { object, warning, problem: problems[0] && `error converting YAML to JSON: ${problems[0]}` };
   } catch (error) {
-    if (error instanceof DecodeError) throw badRequest(`error decoding YAML: ${error.message}`);
+    if (error instanceof DecodeError || error instanceof TextError)
+      throw badRequest(`error decoding YAML: ${error.message}`);
     throw error;
   }
 }

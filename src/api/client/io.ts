@@ -1,7 +1,7 @@
 /** HTTPS through Bun's fetch, and kubeconfig files. */
-import { readFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
-import { proxyOptionFor } from "#lib/base/io.ts";
+import { TextError } from "#lib/base/index.ts";
+import { proxyOptionFor, readUserText } from "#lib/base/io.ts";
 import { type ClientOptions, createClient } from "./client.ts";
 import {
   connectionOf,
@@ -115,9 +115,9 @@ export async function createClientFromKubeconfig(
 
 async function read(path: string): Promise<string> {
   try {
-    return await readFile(path, "utf8");
+    return readUserText(path);
   } catch (error) {
-    throw new KubeconfigError(`cannot read ${path}`, { cause: error });
+    throw new KubeconfigError(error instanceof TextError ? error.message : `cannot read ${path}`, { cause: error });
   }
 }
 

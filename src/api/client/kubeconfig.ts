@@ -173,7 +173,9 @@ export function parseKubeconfigDocument(text: string): Kubeconfig {
   try {
     [parsed = {}] = parseYamlDocuments(text);
   } catch (error) {
-    throw new KubeconfigError("kubeconfig is not valid YAML", { cause: error });
+    // The reason could quote a credential.
+    const line = /\bline \d+/.exec((error as Error).message)?.[0] ?? "its start";
+    throw new KubeconfigError(`kubeconfig is not valid YAML at ${line}`, { cause: error });
   }
   if (!isJsonObject(parsed)) throw new KubeconfigError("kubeconfig is not a mapping");
   return {

@@ -3,8 +3,7 @@
  * unknown fields. The API server decides whether to ignore the problems, warn, or reject the request.
  */
 import { ProtoError } from "#lib/protobuf/index.ts";
-import { isJsonObject, parseJson } from "#lib/base/index.ts";
-import { decodeYamlText } from "#lib/yaml/index.ts";
+import { decodeText, isJsonObject, parseJson, TextError } from "#lib/base/index.ts";
 import type { KubeObject } from "../meta/object.ts";
 import { groupVersion } from "../meta/object.ts";
 import { badRequest, invalid, invalidValue, unsupportedMediaType } from "../meta/status.ts";
@@ -94,7 +93,7 @@ function parseJsonBody(options: DecodeOptions): ParsedBody {
 }
 
 function decodeYaml(options: DecodeOptions): DecodeResult<object> {
-  const document = orBadRequest(options, () => parseYaml(decodeYamlText(options.bytes)));
+  const document = orBadRequest(options, () => parseYaml(decodeText(options.bytes, "the document")));
   return { ...finish(options, document), warning: document.warning };
 }
 
@@ -270,4 +269,5 @@ function cannotBeHandled(given: KindName | undefined, type: StructType, why: str
   );
 }
 
-const isMalformed = (error: unknown): error is Error => error instanceof DecodeError || error instanceof ProtoError;
+const isMalformed = (error: unknown): error is Error =>
+  error instanceof DecodeError || error instanceof ProtoError || error instanceof TextError;

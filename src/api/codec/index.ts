@@ -11,4 +11,4 @@ export { encodeBody, typeOfObject } from "./encode.ts";
 export { encodeProtobufList, encodeProtobufMessage, encodeWatchFrame, wrapInEnvelope } from "./protobuf-write.ts";
 export { readCustomObject } from "./read-custom.ts";
 export { isInt32, isInt64 } from "./scalars.ts";
-export { dumpYaml, parseLocatedYamlDocuments, parseYamlDocuments } from "./yaml.ts";
+export { dumpYaml, parseLocatedYamlDocuments, parseStrictYamlDocuments, parseYamlDocuments } from "./yaml.ts";

@@ -3,7 +3,8 @@
  *
  * @see sigs.k8s.io/yaml
  */
-import { formatYaml, lineAt, parseYamlNodes, toJsonValue, YamlError, type YamlNode } from "#lib/yaml/index.ts";
+import { lineAt } from "#lib/base/index.ts";
+import { formatYaml, parseYamlNodes, toJsonValue, YamlError, type YamlNode } from "#lib/yaml/index.ts";
 import { DecodeError } from "./errors.ts";
 
 /** Limits alias expansion: the documents may have at most this many more nodes than the text has characters. */
@@ -51,6 +52,15 @@ export function parseLocatedYamlDocuments(text: string): { readonly value: unkno
   return parseWithinLimits(normalized)
     .map((root) => ({ root, value: toJsonValue(root, { dialect: "v2" }) }))
     .filter(({ value }) => value !== null);
+}
+
+/** Like `parseYamlDocuments`, but refuses duplicate keys, and passes each document through `convert` first. */
+export function parseStrictYamlDocuments(text: string, convert: (root: YamlNode) => YamlNode): unknown[] {
+  const onDuplicateKey = (key: string, offset: number): never => {
+    throw new YamlError(`the key ${JSON.stringify(key)} appears twice`, offset);
+  };
+  const valueOf = (root: YamlNode) => toJsonValue(convert(root), { dialect: "v2", onDuplicateKey });
+  return orDecodeError(text, () => parseWithinLimits(text).map(valueOf)).filter((value) => value !== null);
 }
 
 /** Formats as kubectl does. */

@@ -1,6 +1,6 @@
 /** Sets up a server's audit log: the file or stdout, the webhook, and the policy file. */
 import { readFile } from "node:fs/promises";
-import { repeat, type World } from "#lib/base/index.ts";
+import { decodeText, repeat, type World } from "#lib/base/index.ts";
 import { AuditLog } from "./audit-log.ts";
 import { type AuditBackendOptions, BufferedBackend } from "./buffered-backend.ts";
 import { defaultAuditPolicy } from "./default-policy.ts";
@@ -32,7 +32,7 @@ const policyIntervalMs = 5_000;
 export async function openAuditLog(world: World, settings: AuditSettings): Promise<OpenAuditLog | undefined> {
   const { policyFile, log: file, webhook, parts } = settings;
   if (file === undefined && webhook === undefined) return undefined;
-  const text = policyFile === undefined ? undefined : await readFile(policyFile, "utf8");
+  const text = policyFile === undefined ? undefined : decodeText(await readFile(policyFile), policyFile);
   const backends: BufferedBackend[] = [];
   if (file !== undefined) backends.push(new BufferedBackend(world, await openOutput(world, file), file));
   if (webhook !== undefined) {
@@ -85,7 +85,7 @@ function followPolicy(
   let problem = "";
   return repeat(clock, policyIntervalMs, async () => {
     try {
-      const text = await readFile(path, "utf8");
+      const text = decodeText(await readFile(path), path);
       if (text === seen) return;
       seen = text;
       onPolicy(readPolicy(world, text));

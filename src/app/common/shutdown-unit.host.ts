@@ -13,7 +13,14 @@ import { removeIfEmpty } from "../config/data-directory/ownership.ts";
 import { hasKubelet } from "../config/features.ts";
 import { totalShutdownMs } from "../config/flags/pod-flags.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import { hasSystemd, isServiceActive, quoteSystemdArgument, systemctl, unitName } from "../config/systemd.ts";
+import {
+  hasSystemd,
+  isServiceActive,
+  quoteSystemdArgument,
+  systemctl,
+  systemdCommandLine,
+  unitName,
+} from "../config/systemd.ts";
 import { isOnProbation } from "../probation/probation-protocol.ts";
 
 export const shutdownUnit = defineHostComponent({
@@ -83,7 +90,7 @@ EnvironmentFile=-/etc/kubun/environment
 SyslogIdentifier=kubun-shutdown
 # A backstop. The command has its own, shorter timeouts.
 TimeoutStopSec=${Math.ceil(totalShutdownMs(kubelet.shutdownPeriods) / 1000) + 90}
-ExecStop=${agentCommand().map(quoteSystemdArgument).join(" ")}${stopArguments(dataDirectory)}`;
+ExecStop=${systemdCommandLine(agentCommand())}${stopArguments(dataDirectory)}`;
 }
 
 /** Does nothing unless the unit belongs to the node in `dataDirectory`. */

@@ -136,7 +136,7 @@ describe("the configuration file", () => {
   test("accepts camel-case keys, and YAML numbers and lists", () => {
     expect(read("nodeName: n1\napiPort: 7443\ndisable: [dns]\n")).toEqual({
       nodeName: "n1",
-      apiPort: 7443,
+      apiPort: "7443",
       disable: ["dns"],
     });
     expect(read("")).toEqual({});
@@ -149,7 +149,7 @@ describe("the configuration file", () => {
     ["node-name: x", "did you mean nodeName?"],
     ["colour: red", "valid settings are dataDir"],
     ["apiPort: {a: 1}", "apiPort must be a string or a number"],
-    ["disable: 3", "disable must be a list of strings"],
+    ["disable: [[3]]", "disable must be a list of strings"],
     ["- x", "expected one map of settings"],
     ["a: 1\n---\nb: 2", "expected one map of settings"],
   ];

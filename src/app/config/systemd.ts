@@ -41,6 +41,12 @@ export async function readJournal(sinceMs: number): Promise<string> {
   }
 }
 
-/** Quotes an argument according to systemd.syntax(7), escaping `%` specifiers. */
-export const quoteSystemdArgument = (word: string): string =>
+/** Quotes a path or a program according to systemd.syntax(7), escaping `%` specifiers. */
+export const quoteSystemdWord = (word: string): string =>
   /^[\w/.:@[\]-]+$/.test(word) ? word : JSON.stringify(word).replaceAll("%", "%%");
+
+/** systemd expands variables in a command's arguments, but not in its program. */
+export const quoteSystemdArgument = (word: string): string => quoteSystemdWord(word).replaceAll("$", "$$$$");
+
+export const systemdCommandLine = (words: readonly string[]): string =>
+  words.map((word, index) => (index === 0 ? quoteSystemdWord : quoteSystemdArgument)(word)).join(" ");

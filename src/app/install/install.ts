@@ -4,7 +4,13 @@ import { dirname, join, resolve } from "node:path";
 import { dumpYaml } from "#api/index.ts";
 import { copyBinary, sha256OfFile } from "#cluster/upgrade/io.ts";
 import { equalJson, errorMessage } from "#lib/base/index.ts";
-import { makeDirectorySync, removeDurablySync, replaceFileSync, syncDirectorySync } from "#lib/base/io.ts";
+import {
+  makeDirectorySync,
+  readUserText,
+  removeDurablySync,
+  replaceFileSync,
+  syncDirectorySync,
+} from "#lib/base/io.ts";
 import { mergeServerAddresses } from "#store/cluster/index.ts";
 import { callAdminSocket } from "../admin-socket/client.ts";
 import { fetchNodeMembership } from "../common/membership.ts";
@@ -65,7 +71,7 @@ export function checkCanInstall(): void {
 
 function readSavedSettings(): { readonly text: string; readonly settings: NodeSettings } | undefined {
   if (!existsSync(installedFiles.config)) return undefined;
-  const text = convertSettings(readFileSync(installedFiles.config, "utf8"));
+  const text = convertSettings(readUserText(installedFiles.config));
   return { text, settings: readConfigFile(installedFiles.config, text) };
 }
 

@@ -1,7 +1,7 @@
 /** Generates a node's systemd unit, and defines the paths of an installation. */
 import { exitCodes } from "../components/exit-codes.ts";
 import { installedConfigPath, installedUnitPath } from "../config/data-directory/paths.ts";
-import { quoteSystemdArgument, unitName } from "../config/systemd.ts";
+import { quoteSystemdWord, systemdCommandLine, unitName } from "../config/systemd.ts";
 
 export const installedFiles = { unit: installedUnitPath, config: installedConfigPath } as const;
 
@@ -25,7 +25,7 @@ export function formatUnit({ binary, command, dataDirectory }: UnitOptions): str
 Description=kubun, Kubernetes in one binary
 Wants=network-online.target
 After=network-online.target docker.service containerd.service
-RequiresMountsFor=${quoteSystemdArgument(dataDirectory)}
+RequiresMountsFor=${quoteSystemdWord(dataDirectory)}
 StartLimitIntervalSec=0
 
 [Service]
@@ -58,7 +58,7 @@ export const formatJoinOverride = (binary: string, peer: string): string =>
   `[Service]\nExecStart=\nExecStart=${commandLine(binary, "join", peer, "--token-file", joinFilePaths.token)}\n`;
 
 const commandLine = (...words: readonly string[]): string =>
-  [...words, "--config", installedFiles.config].map(quoteSystemdArgument).join(" ");
+  systemdCommandLine([...words, "--config", installedFiles.config]);
 
 /** Returns the binary path from a unit written by `formatUnit`, or undefined for any other unit. */
 export function unitBinaryPath(text: string): string | undefined {

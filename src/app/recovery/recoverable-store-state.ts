@@ -4,7 +4,7 @@
  */
 import { existsSync, readdirSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { errorMessage } from "#lib/base/index.ts";
+import { errorMessage, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { type ClusterSnapshot, isS3, openSnapshotLocation } from "#store/cluster-snapshot/index.ts";
 import { openArchive } from "#store/history/index.ts";
 import { createFileDisk, readMember } from "#store/member/index.ts";
@@ -50,7 +50,7 @@ export async function findRecoverableStoreState(paths: DataPaths, node: NodeFile
       `${[...log.findings, ...unusable, `${paths.backups} has no intact snapshot of this cluster`].join(", and ")}. Nothing was changed. ` +
         `${node.cluster.servers.length > 1 ? 'Run "agent recover --dry-run" on the other servers, which may have more. ' : ""}` +
         `If you have a copy of a snapshot, put it there and run this again. To restore a backup instead, stop the agent, run ` +
-        `"agent reset --data-dir ${paths.root}", which keeps the volumes, and then "agent backup restore --from TARGET --password-file FILE"`,
+        `"agent reset --data-dir ${shellQuoteIfNeeded(paths.root)}", which keeps the volumes, and then "agent backup restore --from TARGET --password-file FILE"`,
     );
   }
   const { kvs, leases } = snapshot?.contents ?? log;

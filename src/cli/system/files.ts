@@ -1,37 +1,51 @@
 /** Reads the files and URLs given as arguments. */
-import { createReadStream, readdirSync, type Stats, statSync } from "node:fs";
+import { readdirSync, type Stats, statSync } from "node:fs";
 import { join } from "node:path";
+import { decodeText } from "#lib/base/index.ts";
 import { PathNotFoundError, UsageError } from "../errors.ts";
 import type { Files } from "../terminal/io.ts";
 
 export const systemFiles: Files = {
   manifestsAt: async (path, isRecursive) => (isUrl(path) ? [path] : expandPath(path, isRecursive)),
   async readText(path, signal) {
-    if (isUrl(path)) return download(path, signal);
-    if (!statSync(path, { throwIfNoEntry: false })) throw new PathNotFoundError(path);
-    return Bun.file(path).text();
+    return readStreamText(path, isUrl(path) ? await download(path, signal) : openFile(path));
   },
   async filesAt(path) {
     if (!statOf(path).isDirectory()) return [path];
     const paths = readdirSync(path).map((name) => join(path, name));
     return paths.filter((each) => statSync(each, { throwIfNoEntry: false })?.isFile()).toSorted();
   },
-  async readBytes(path) {
-    if (statOf(path).isDirectory()) throw new UsageError(`${path} is a directory; specify a file`);
-    const chunks: Buffer[] = [];
-    let length = 0;
-    // A pipe or a device has no size, and may never end.
-    for await (const chunk of createReadStream(path) as AsyncIterable<Buffer>) {
-      length += chunk.length;
-      if (length > dataBytesMax)
-        throw new UsageError(`${path} is larger than 1 MiB, the limit for a ConfigMap or Secret; use a volume`);
-      chunks.push(chunk);
-    }
-    return Buffer.concat(chunks);
-  },
+  readBytes: async (path) =>
+    readAtMost(
+      openFile(path),
+      2 ** 20,
+      `${path} is larger than 1 MiB, the limit for a ConfigMap or Secret; use a volume`,
+    ),
 };
 
-const dataBytesMax = 1024 * 1024;
+const textMebibytesMax = 64;
+
+export async function readStreamText(source: string, stream: AsyncIterable<Uint8Array>): Promise<string> {
+  const refusal = `${source} is larger than ${textMebibytesMax} MiB; split it`;
+  return decodeText(await readAtMost(stream, textMebibytesMax * 2 ** 20, refusal), source);
+}
+
+/** A pipe or a device has no size, and may never end. */
+async function readAtMost(stream: AsyncIterable<Uint8Array>, bytesMax: number, refusal: string): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  let length = 0;
+  for await (const chunk of stream) {
+    length += chunk.length;
+    if (length > bytesMax) throw new UsageError(refusal);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}
+
+function openFile(path: string): AsyncIterable<Uint8Array> {
+  if (statOf(path).isDirectory()) throw new UsageError(`${path} is a directory; specify a file`);
+  return Bun.file(path).stream();
+}
 
 function statOf(path: string): Stats {
   const stat = statSync(path, { throwIfNoEntry: false });
@@ -39,11 +53,11 @@ function statOf(path: string): Stats {
   return stat;
 }
 
-async function download(url: string, signal: AbortSignal): Promise<string> {
+async function download(url: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
   const response = await fetch(url, { signal }).catch((error: Error) => {
     throw new UsageError(`${url} cannot be read: ${error.message}; check the URL`, { cause: error });
   });
-  if (response.ok) return response.text();
+  if (response.ok) return response.body ?? new Blob([]).stream();
   throw new UsageError(`${url}: the server returned ${response.status} ${response.statusText}; check the URL`);
 }
 

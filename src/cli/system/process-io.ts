@@ -2,7 +2,7 @@
 import { escapeControls } from "#lib/base/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import type { Io, ScreenSize } from "../terminal/io.ts";
-import { systemFiles } from "./files.ts";
+import { readStreamText, systemFiles } from "./files.ts";
 import { enterRawMode } from "./raw-mode.ts";
 
 /** The API client is loaded only by commands that connect. */
@@ -38,7 +38,7 @@ export function processIo(): Io {
     detach: () => {
       detached = true;
     },
-    readStdin: () => Bun.stdin.text(),
+    readStdin: () => readStreamText("standard input", Bun.stdin.stream()),
     streamStdin: () => Bun.stdin.stream(),
     ...(process.stdin.isTTY && { enterRawMode: useRawTerminal }),
     signal: abort.signal,

@@ -59,6 +59,8 @@ export {
   setKey,
 } from "./encoding/json.ts";
 export { linesOf } from "./encoding/lines.ts";
+export { parseEnvLines } from "./encoding/env-lines.ts";
+export { decodeText, lineAt, TextError, withoutByteOrderMark } from "./encoding/user-text.ts";
 export { unverifiedClaims } from "./encoding/unverified-claims.ts";
 export { ConnectionLimiter, ConnectionsByAddress, type ConnectionUsage } from "./limits/connections.ts";
 export { compare } from "./compare.ts";

@@ -21,6 +21,7 @@ export * from "./os/files.ts";
 export { hostMemoryBytes } from "./os/host-memory.ts";
 export * from "./os/mirror.ts";
 export { directoryOwnerDigest, persistOwnerDigest } from "./os/owner.ts";
+export { readBounded, readUserBytes, readUserText } from "./os/user-file.ts";
 export { createTextLogger, type LogLevel };
 export { lookupAddresses } from "./net/lookup.ts";
 export { isProxied, proxyOptionFor } from "./net/proxy-option.ts";

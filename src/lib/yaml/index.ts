@@ -1,4 +1,4 @@
 export { formatYaml } from "./format.ts";
 export { locatePath, parseYamlNodes, type YamlNode } from "./nodes.ts";
-export { decodeYamlText, lineAt, YamlError } from "./text.ts";
+export { YamlError } from "./text.ts";
 export { toJsonValue } from "./values.ts";

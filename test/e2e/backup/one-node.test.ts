@@ -17,7 +17,7 @@ import { join } from "node:path";
 import { mustRun } from "#scripts/run.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
-import { Cluster, skipReason } from "../harness.ts";
+import { agentPath, Cluster, skipReason } from "../harness.ts";
 import { importBusybox } from "../images.ts";
 import { database, countOrders, secret, shopFixtureOf, waitMs } from "./shop.ts";
 
@@ -282,5 +282,24 @@ describe.skipIf(cannotRun(skipReason))("backups to a directory", () => {
     );
     await agent("backup", "restore", "-n", "shop", "--claim", "data-db-0", "--as", "default/rested");
     expect(countOrders(pathOf(await volume("default/rested")))).toBe(countOrders(pathOf(await volume(claim))));
+  });
+
+  test("read a password file as restic does, and open a repository whose password has a byte order mark", async () => {
+    const file = join(outside, "marked-password");
+    writeFileSync(file, "\uFEFFcorrect horse\r\n");
+    disk = join(outside, "third-disk");
+    await agent("backup", "create", "--to", disk, "--password-file", file);
+    await mustRun(["restic", "--no-cache", "-r", join(disk, "_cluster"), "--password-file", file, "snapshots"]);
+
+    // The variable is taken as it is, which 6773f193d also did with the file.
+    const old = join(outside, "fourth-disk");
+    const withPassword = (RESTIC_PASSWORD: string, ...words: string[]) =>
+      mustRun([agentPath, "backup", ...words], { env: { KUBECONFIG: cluster.kubeconfig, RESTIC_PASSWORD } });
+    await withPassword("\uFEFFcorrect horse", "create", "--to", old);
+    await agent("backup", "create", "--to", old, "--password-file", file);
+    const listed = await agent("backup", "list", "--from", old, "--password-file", file, "-o", "json");
+    expect(JSON.parse(await withPassword("correct horse", "list", "--from", old, "-o", "json"))).toEqual(
+      JSON.parse(listed),
+    );
   });
 });

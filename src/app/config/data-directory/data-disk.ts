@@ -5,7 +5,7 @@
  */
 import { existsSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { isWithin, type Logger } from "#lib/base/index.ts";
+import { isWithin, type Logger, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { removeDurablySync, replaceFileSync } from "#lib/base/io.ts";
 import { mountPoints } from "#lib/linux/io.ts";
 import { ConfigError } from "../config-error.ts";
@@ -44,7 +44,9 @@ export const isSystemdService = (dataDirectory: string): boolean =>
 /** Returns the command that starts the node in `dataDirectory`, for use in messages. */
 export function startCommandOf(dataDirectory: string): string {
   if (isSystemdService(dataDirectory)) return "systemctl start kubun";
-  return dataDirectory === defaultDataDirectory() ? "agent up" : `agent up --data-dir ${dataDirectory}`;
+  return dataDirectory === defaultDataDirectory()
+    ? "agent up"
+    : `agent up --data-dir ${shellQuoteIfNeeded(dataDirectory)}`;
 }
 
 /** Only root can read an installation. `agent uninstall --keep-data` removes the unit, but keeps the record. */
@@ -91,7 +93,7 @@ export function explainMissingNode(dataDirectory: string): string | undefined {
   return (
     `the node installed on this machine keeps its data in ${recorded}, but that directory holds no node, so its ` +
     `disk is probably not mounted; mount the disk and start again. If the data is lost, run "agent backup restore" ` +
-    `or "agent join", or allow a new, empty cluster with "agent reset --data-dir ${recorded}"`
+    `or "agent join", or allow a new, empty cluster with "agent reset --data-dir ${shellQuoteIfNeeded(recorded)}"`
   );
 }
 
@@ -105,7 +107,7 @@ export function assertNoOtherNode(dataDirectory: string): void {
   throw new ConfigError(
     `the node installed on this machine keeps its data in ${recorded}, and ${dataDirectory} would become a second ` +
       `node. Use that directory, move it as docs/guides/maintenance.md describes, or remove the installed node first ` +
-      `with "agent reset --data-dir ${recorded}"`,
+      `with "agent reset --data-dir ${shellQuoteIfNeeded(recorded)}"`,
   );
 }
 

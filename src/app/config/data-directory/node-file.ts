@@ -1,6 +1,7 @@
 /** `node.json` holds the settings that are fixed at a node's first start, and what `agent reset` needs to clean up. */
 import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
+import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { readMirroredFile, replaceFileSync } from "#lib/base/io.ts";
 import { decodeVersionedJson, type Infer, SchemaError } from "#lib/base/schema/index.ts";
 import { clusterSettingsSchema, serverAddressSchema, tokenRoleSchema } from "#store/cluster/index.ts";
@@ -112,7 +113,7 @@ export function parseNodeFile(path: string, text: string): NodeFile {
     if (!(cause instanceof SchemaError)) throw cause;
     throw new ConfigError(
       `${path} is damaged (${cause.problem}); restore it, or choose another --data-dir. ` +
-        `On a single server, "agent recover --data-dir ${dirname(path)}" shows what can be saved`,
+        `On a single server, "agent recover --data-dir ${shellQuoteIfNeeded(dirname(path))}" shows what can be saved`,
       { cause },
     );
   }
@@ -162,7 +163,7 @@ function checkCluster(path: string, { cluster }: NodeFile, { join }: NodeConfig)
   const root = dirname(path);
   if (cluster.hasLeft && join?.token === undefined) {
     throw new NodeLeftError(
-      `this node has left its cluster; to join a cluster and keep its volumes, run "agent join SERVER --token-file FILE --data-dir ${root}"`,
+      `this node has left its cluster; to join a cluster and keep its volumes, run "agent join SERVER --token-file FILE --data-dir ${shellQuoteIfNeeded(root)}"`,
     );
   }
   const here = readMachineId();

@@ -6,7 +6,7 @@
  */
 import { existsSync, lstatSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
-import { isWithin } from "#lib/base/index.ts";
+import { isWithin, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { withoutMirrorSuffix } from "#lib/base/io.ts";
 import { removeTreeExceptMounts } from "#lib/linux/io.ts";
 import { ConfigError } from "../config-error.ts";
@@ -129,7 +129,7 @@ export function assertNoFileCollisions(root: string): void {
   if (collisions.length === 0) return;
   throw new ConfigError(
     `${root} contains ${summarizePaths(root, collisions)}, which a node would overwrite; move these files away, or give kubun ` +
-      `its own directory: --data-dir ${join(root, "kubun")}`,
+      `its own directory: --data-dir ${shellQuoteIfNeeded(join(root, "kubun"))}`,
   );
 }
 

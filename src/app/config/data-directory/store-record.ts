@@ -5,6 +5,7 @@
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { type Infer, tryDecodeJson } from "#lib/base/schema/index.ts";
 import { ConfigError } from "../config-error.ts";
@@ -43,7 +44,7 @@ const hasLog = ({ member }: DataPaths): boolean =>
   existsSync(member) && readdirSync(member).some((name) => /^[0-9a-f]{16}\.log$/.test(name));
 
 const recoveryAdvice = ({ root }: Pick<DataPaths, "root">): string =>
-  `On a single server, "agent recover --data-dir ${root}" shows what can be saved. If other servers have a quorum, run ` +
+  `On a single server, "agent recover --data-dir ${shellQuoteIfNeeded(root)}" shows what can be saved. If other servers have a quorum, run ` +
   '"agent member remove NODE" on one of them, then "agent join SERVER --token-file FILE" here';
 
 /** Without its log, a single server would start an empty cluster, and a voter would break its promises. */
@@ -58,7 +59,7 @@ export function assertNodeFileNotLost(paths: DataPaths): void {
   if (!hasLog(paths) && (record === undefined || record.node.datastore !== undefined)) return;
   throw new ConfigError(
     `${paths.node} is missing, but ${paths.root} holds the data of a server. ${recoveryAdvice(paths)}. ` +
-      `To start an empty cluster instead, run "agent reset --data-dir ${paths.root}"`,
+      `To start an empty cluster instead, run "agent reset --data-dir ${shellQuoteIfNeeded(paths.root)}"`,
   );
 }
 

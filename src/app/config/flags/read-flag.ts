@@ -1,5 +1,4 @@
 /** Parsers for flag values. On invalid input, each throws a ConfigError with the flag name and the valid values. */
-import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Taint } from "#api/types/core.v1.ts";
 import {
@@ -13,6 +12,7 @@ import {
   parseDuration,
   splitHostPort,
 } from "#lib/base/index.ts";
+import { readUserText } from "#lib/base/io.ts";
 import { ConfigError } from "../config-error.ts";
 
 type Read<T> = (text: string, flag: string) => T;
@@ -162,7 +162,7 @@ export const unixSocket: Read<string> = (value, flag) => {
 
 export const file: Read<string> = (path, flag) => {
   try {
-    return readFileSync(path, "utf8");
+    return readUserText(path);
   } catch (error) {
     throw new ConfigError(`${flag} ${path} cannot be read: ${(error as Error).message}`, { cause: error });
   }

@@ -1,6 +1,7 @@
 /** Reads the YAML file of `--config`. */
-import { readFileSync } from "node:fs";
-import { parseYamlDocuments } from "#api/index.ts";
+import { parseStrictYamlDocuments } from "#api/index.ts";
+import type { YamlNode } from "#lib/yaml/index.ts";
+import { readUserText } from "#lib/base/io.ts";
 import { ConfigError } from "../config-error.ts";
 import { nodeFlags, settingKey } from "../flags/flags.ts";
 import type { NodeFlag } from "../flags/node-flag.ts";
@@ -10,7 +11,7 @@ const flagByKey = new Map(Object.values<NodeFlag>(nodeFlags).map((flag) => [sett
 
 /** Throws a ConfigError that includes the path if the file is invalid. */
 export function readConfigFile(path: string, text = readText(path)): NodeSettings {
-  const settings = readYamlMap(path, text);
+  const settings = readYamlMap(path, text, keepText);
   for (const [key, value] of Object.entries(settings)) {
     const flag = flagByKey.get(key);
     if (flag === undefined) throw new ConfigError(`${path}: unknown setting ${JSON.stringify(key)}; ${hintFor(key)}`);
@@ -28,6 +29,19 @@ export function readConfigFile(path: string, text = readText(path)): NodeSetting
   return settings as NodeSettings;
 }
 
+/** YAML would read `1.10` as 1.1, `007` as 7 and `no` as false. Only a switch keeps that meaning. */
+function keepText(node: YamlNode): YamlNode {
+  if (node.type === "scalar")
+    return node.isPlain && !/^(|~|null)$/.test(node.text) ? { ...node, isPlain: false } : node;
+  if (node.type === "sequence") return { ...node, items: node.items.map(keepText) };
+  const pairs = node.pairs.map(({ key, value }) => {
+    const name = key.type === "scalar" ? key.text : "";
+    const isSwitch = flagByKey.get(name)?.flag.includes("<") === false;
+    return isSwitch || name === "<<" ? { key, value } : { key: keepText(key), value: keepText(value) };
+  });
+  return { ...node, pairs };
+}
+
 /** `evictionHard: { memory.available: 100Mi }` is the same as a list with `memory.available=100Mi`. */
 function pairsOf(value: unknown): readonly string[] | undefined {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return undefined;
@@ -43,10 +57,14 @@ function hintFor(key: string): string {
 }
 
 /** Reads a file with a single YAML mapping. An empty file is an empty mapping. */
-export function readYamlMap(path: string, text = readText(path)): Record<string, unknown> {
+export function readYamlMap(
+  path: string,
+  text = readText(path),
+  convert = (root: YamlNode) => root,
+): Record<string, unknown> {
   let documents: readonly unknown[];
   try {
-    documents = parseYamlDocuments(text);
+    documents = parseStrictYamlDocuments(text, convert);
   } catch (error) {
     const why = (error as Error).message.replace(/^.*?yaml: /, "");
     throw new ConfigError(`${path} is not valid YAML: ${why}`, { cause: error });
@@ -61,7 +79,7 @@ export function readYamlMap(path: string, text = readText(path)): Record<string,
 
 function readText(path: string): string {
   try {
-    return readFileSync(path, "utf8");
+    return readUserText(path);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     const why = code === "ENOENT" ? "does not exist" : `cannot be read: ${message}`;

@@ -1,8 +1,9 @@
 /** `agent edit`: edits objects in an editor. It sends only the difference, so concurrent changes are preserved. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isReason, keyOf, type KubeObject, twoWayMerge, typeOfKind } from "#api/index.ts";
+import { readUserText } from "#lib/base/io.ts";
 import { manifestFlags, parseManifest } from "../../arguments/manifests.ts";
 import { type SelectedObject, singularObjectName } from "../../arguments/targets.ts";
 import { objectsToPatch, readObject } from "../../changes/change-objects.ts";
@@ -57,7 +58,7 @@ async function editOne(io: Io, session: Session, chosen: SelectedObject, options
       if (mistake === undefined) rmSync(directory, { recursive: true });
       throw mistake === undefined ? error : keep(error);
     });
-    const edited = readFileSync(path, "utf8").replace(/^(#.*\n)*/, "");
+    const edited = readUserText(path).replace(/^(#.*\n)*/, "");
     if (mistake !== undefined && edited === text) throw keep(mistake);
     text = edited;
     try {

@@ -8,6 +8,7 @@ import {
   recoverNode,
   startCommandOf,
 } from "#app/index.ts";
+import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { findDataDirectory } from "../../connection/local-node.ts";
 import { UsageError } from "../../errors.ts";
 import type { Consent, Plan } from "../../program/plan.ts";
@@ -62,7 +63,7 @@ async function planRecovery(io: Io, options: Options & Consent): Promise<Plan> {
       if (data.damage?.snapshot) io.error(restoredAccessWarning);
       const text =
         `${data.nodeName} is now the only server of the new cluster ${data.clusterId}; the old log is in ${data.kept}. Next:\n\n` +
-        `  ${data.isAgentWaiting ? `agent status --data-dir ${dataDirectory}` : startCommandOf(dataDirectory)}\n${describeNodes(data.nodes)}`;
+        `  ${data.isAgentWaiting ? `agent status --data-dir ${shellQuoteIfNeeded(dataDirectory)}` : startCommandOf(dataDirectory)}\n${describeNodes(data.nodes)}`;
       print({ text, data });
     },
   };

@@ -1,5 +1,5 @@
-import { readFileSync } from "node:fs";
 import type { NodeConfig } from "#app/index.ts";
+import { readUserText } from "#lib/base/io.ts";
 import { hideArgument } from "#lib/linux/io.ts";
 import { UsageError } from "../../errors.ts";
 
@@ -13,7 +13,7 @@ export function readJoinToken({ token, tokenFile }: NodeConfig): string | undefi
   }
   if (tokenFile === undefined) return process.env["KUBUN_TOKEN"];
   try {
-    return readFileSync(tokenFile === "-" ? process.stdin.fd : tokenFile, "utf8").trim();
+    return readUserText(tokenFile === "-" ? 0 : tokenFile).trim();
   } catch (error) {
     throw new UsageError(`--token-file cannot be read: ${(error as Error).message}`);
   }

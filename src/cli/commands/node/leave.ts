@@ -11,7 +11,7 @@ import {
   resetNode,
 } from "#app/index.ts";
 import type { LeaveBlocker, LeavePlan } from "#cluster/membership/index.ts";
-import { errorMessage, sleep } from "#lib/base/index.ts";
+import { errorMessage, shellQuoteIfNeeded, sleep } from "#lib/base/index.ts";
 import { parseDuration } from "../../arguments/duration.ts";
 import { waitForVolumeMoves } from "../../changes/follow-moves.ts";
 import { UsageError } from "../../errors.ts";
@@ -108,7 +108,7 @@ async function retireNode(io: Io, { cleanup }: NodeComposition, leaving: Leaving
   }
   if (readNodeFile(dataPaths(dataDirectory).node)?.cluster.role === "server") io.error(keysOnDiskWarning);
   const kept = await measureUserData(io, dataDirectory);
-  const next = `Next:\n\n  agent reset --data-dir ${dataDirectory}\n${uninstall}`;
+  const next = `Next:\n\n  agent reset --data-dir ${shellQuoteIfNeeded(dataDirectory)}\n${uninstall}`;
   return { text: describeKeptData(kept, dataDirectory) + next, data: { dataDirectory, kept } };
 }
 

@@ -26,7 +26,7 @@ import {
   restartDelayMs,
   startNode,
 } from "#app/index.ts";
-import { errorMessage } from "#lib/base/index.ts";
+import { errorMessage, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { createSystemWorld, runProgram, systemRandom } from "#lib/base/io.ts";
 import { PR, signals } from "#lib/linux/index.ts";
 import { notifySystemd, processControl, resetProcess } from "#lib/linux/io.ts";
@@ -248,12 +248,12 @@ async function reportMachine(io: Io, { dataDirectory }: NodeConfig, signal: Abor
 }
 
 function next(role: "server" | "worker", { dataDirectory, kubeconfigPath, isApiOnly }: NodeConfig): string {
-  if (role === "worker") return `  agent status --data-dir ${dataDirectory}\n`;
+  if (role === "worker") return `  agent status --data-dir ${shellQuoteIfNeeded(dataDirectory)}\n`;
 
   // The user who ran sudo cannot read root's kubeconfig.
   const access = process.env["SUDO_USER"]
-    ? `sudo install -m 600 -o $USER ${kubeconfigPath} ~/kubun.yaml\n  export KUBECONFIG=~/kubun.yaml`
-    : `export KUBECONFIG=${kubeconfigPath}`;
+    ? `sudo install -m 600 -o $USER ${shellQuoteIfNeeded(kubeconfigPath)} ~/kubun.yaml\n  export KUBECONFIG=~/kubun.yaml`
+    : `export KUBECONFIG=${shellQuoteIfNeeded(kubeconfigPath)}`;
   const kubectl = `  ${access}\n  kubectl get ${isApiOnly ? "namespaces" : "nodes"}\n`;
   if (isApiOnly) return kubectl;
   return `${kubectl}\nTo run an image of your own, in another terminal:\n\n  ${formatUserCommand("docker save IMAGE | agent image load -")}\n`;

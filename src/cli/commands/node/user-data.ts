@@ -1,6 +1,6 @@
 /** Lists a node's volumes and backups, for the commands that remove the node. */
 import { type PreservedPath, loadUserDataModule } from "#app/index.ts";
-import { formatBytes } from "#lib/base/index.ts";
+import { formatBytes, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { formatTable } from "../../output/table.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
@@ -30,7 +30,7 @@ export const describeDeletedData = (deleted: readonly MeasuredData[]): string =>
 export function describeKeptData(
   kept: readonly MeasuredData[],
   dataDirectory: string,
-  remedy = `To delete all of this: agent reset --delete-volumes --data-dir ${dataDirectory}`,
+  remedy = `To delete all of this: agent reset --delete-volumes --data-dir ${shellQuoteIfNeeded(dataDirectory)}`,
 ): string {
   if (kept.length === 0) return "";
   return (

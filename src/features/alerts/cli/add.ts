@@ -1,8 +1,8 @@
 import { undefinedIfNotFound } from "#api/client/index.ts";
 import { openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, type Plan, UsageError } from "#cli/index.ts";
-import { errorMessage } from "#lib/base/index.ts";
 import type { KubeObject } from "#api/index.ts";
+import { readUserText } from "#lib/base/io.ts";
 import { alertReceivers } from "../api/alert-receiver.ts";
 import { awaitTestAlert } from "./await-test.ts";
 import { guessAlertFormat, saveReceiver, type SendJson } from "../api/save-receiver.ts";
@@ -34,7 +34,7 @@ type Options = OptionsOf<typeof syntax>;
 export const alertAddCommand = syntax.plans(planReceiver);
 
 async function planReceiver(io: Io, name: string, word: string | undefined, options: Options): Promise<Plan> {
-  const url = await readUrl(word, options.urlFile);
+  const url = readUrl(word, options.urlFile);
   const { client } = await openSession(io, options);
   const present = await undefinedIfNotFound(client.get(alertReceivers, { name }));
   const format = options.format ?? guessAlertFormat(url) ?? present?.spec.format;
@@ -62,16 +62,10 @@ async function planReceiver(io: Io, name: string, word: string | undefined, opti
   };
 }
 
-async function readUrl(word: string | undefined, file: string | undefined): Promise<URL> {
+function readUrl(word: string | undefined, file: string | undefined): URL {
   if ((word === undefined) === (file === undefined))
     throw new UsageError("specify either the webhook URL or --url-file");
-  const text = await (word ??
-    Bun.file(file!)
-      .text()
-      .catch((error: unknown) => {
-        throw new UsageError(`${file} cannot be read: ${errorMessage(error)}`);
-      }));
-  const url = URL.parse(text.trim());
+  const url = URL.parse((word ?? readUserText(file!)).trim());
   if (url === null || !/^https?:$/.test(url.protocol))
     throw new UsageError("the URL must begin with https:// or http://");
   return url;

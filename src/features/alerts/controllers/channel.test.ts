@@ -129,9 +129,12 @@ test("alerts are resent to Alertmanager before they expire, without a write, and
 
 test("a tenant's text cannot trigger Slack mentions, and minSeverity critical suppresses warnings", async () => {
   const { during } = await setUp({ format: "slack", minSeverity: "critical" });
-  const [sent] = await during(30, [alert("a", { summary: "<!channel> @here" }), alert("b", { severity: "warning" })]);
+  const [sent] = await during(30, [
+    alert("a", { summary: "<!channel> @here /app/__main__.py a_b" }),
+    alert("b", { severity: "warning" }),
+  ]);
   expect(JSON.parse(sent!.body)).toEqual({
-    text: "*kubun (home): 1 new*\nCRITICAL Node a: &lt;!channel&gt; @ here\nTo do: start it.",
+    text: "*kubun (home): 1 new*\nCRITICAL Node a: &lt;!channel&gt; @ here `/app/__main__.py` a_b\nTo do: start it.",
   });
 });
 

@@ -164,13 +164,13 @@ function entriesOf({ begun, ended }: AlertChanges): ReadonlyMap<Alert, string> {
 /** Escapes text so that it cannot become markup, a disguised link or a mention, also in Mattermost and Discord. */
 const slackText = (text: string): string =>
   text
-    .replaceAll(/(?<!\w)[*_~|]+(\p{L}.*?)(?:[*~|]+|_+\b)/gu, "$1")
     .replaceAll("&", "&amp;")
     .replaceAll("<", "&lt;")
     .replaceAll(">", "&gt;")
     .replaceAll(/@(?!sha256:)/g, "@ ")
     .replaceAll("](", "] (")
-    .replaceAll("`", "'");
+    .replaceAll("`", "'")
+    .replaceAll(/\S+/g, (word) => (/[*~]|\|\||\b_|_\b/.test(word) ? `\`${word}\`` : word));
 
 function alertmanagerAlerts(
   message: AlertMessage,

@@ -17,7 +17,13 @@ import {
 import { generationOfPassword, repositoryDirectory } from "../api/generations.ts";
 import { ResticError, type ResticSnapshot } from "../restic/index.ts";
 import { createRestic, deriveClusterPassword } from "../restic/io.ts";
-import { type CredentialOptions, readResticPassword, parseBackupTarget, secretDataOf } from "./target.ts";
+import {
+  type CredentialOptions,
+  parseBackupTarget,
+  type ParsedTarget,
+  readResticPasswords,
+  secretDataOf,
+} from "./target.ts";
 
 export interface RestoreSourceOptions extends CredentialOptions {
   readonly from: string;
@@ -33,9 +39,19 @@ export async function openRestoreSource(io: Io, options: RestoreSourceOptions) {
     );
   }
   if (url.startsWith("/") && !existsSync(url)) throw new UsageError(`the directory ${url} does not exist`);
-  const password = readResticPassword(options);
+  const [password, ...marked] = readResticPasswords(options);
   if (password === undefined)
     throw new UsageError("the backup password is required; pass --password-file FILE, or set RESTIC_PASSWORD");
+  const open = (each: string) => openWithPassword(io, { url, credentials }, each);
+  return marked.reduce(
+    (opening, each) => opening.catch((error: unknown) => (isWrongPassword(error) ? open(each) : Promise.reject(error))),
+    open(password),
+  );
+}
+
+const isWrongPassword = (error: unknown): boolean => error instanceof ResticError && error.reason === "WrongPassword";
+
+async function openWithPassword(io: Io, { url, credentials }: ParsedTarget, password: string) {
   using stack = new DisposableStack();
   const { path: directory } = stack.use(temporaryDirectory("kubun-restore-"));
   const name = repositoryDirectory(clusterRepository, generationOfPassword(password));
@@ -47,7 +63,7 @@ export async function openRestoreSource(io: Io, options: RestoreSourceOptions) {
   // Nodes never learn the derived password, so they cannot forge a repository that this password opens.
   let repository = restic.open({ ...location, password: await deriveClusterPassword(password) }, io.signal);
   const readAsFormat1 = async (error: unknown) => {
-    if (!(error instanceof ResticError && error.reason === "WrongPassword")) throw error;
+    if (!isWrongPassword(error)) throw error;
     repository = restic.open({ ...location, password }, io.signal);
     const snapshots = await repository.snapshots(warn);
     const exports = snapshots.filter((each) => snapshotTagOf(each, "part") === snapshotContents.objects);

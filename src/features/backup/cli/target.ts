@@ -2,7 +2,6 @@
  * Flags that select a backup target and unlock it: `--to`, `--from`, the password and the restic backend credentials.
  */
 import { createHash } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { dataPaths, readNodeFile } from "#app/index.ts";
@@ -21,7 +20,8 @@ import {
 } from "#features/backup/api/index.ts";
 import { resticBackends, backendEnvFor } from "#features/backup/restic/index.ts";
 import { trimPassword } from "#features/backup/restic/io.ts";
-import { parseDuration } from "#lib/base/index.ts";
+import { decodeText, parseDuration, withoutByteOrderMark } from "#lib/base/index.ts";
+import { readUserBytes } from "#lib/base/io.ts";
 import { previousPasswords } from "../api/generations.ts";
 
 export const credentialFlags = defineFlags()
@@ -71,27 +71,31 @@ export function parseBackupTarget(text: string, options: CredentialOptions): Par
     ...backendEnvFor(text, process.env),
     ...(user && { RESTIC_REST_USERNAME: decodeURIComponent(user), RESTIC_REST_PASSWORD: decodeURIComponent(password) }),
     ...Object.fromEntries(
-      Object.entries(files).flatMap(([name, path]) => (path ? [[name, read(path).toString()]] : [])),
+      Object.entries(files).flatMap(([name, path]) => (path ? [[name, decodeText(read(path), path)]] : [])),
     ),
   };
   return { url: text.replace(userInfo, "").replace(/\/+$/, ""), credentials };
 }
 
 /**
- * Returns the password from `--password-file` or restic's environment variables in base64, trimmed as restic trims it.
+ * Returns the password from `--password-file` or restic's environment variables in base64, as restic reads it. The forms
+ * with a byte order mark follow, which repositories from 6773f193d and earlier may have.
  */
-export function readResticPassword({
+export function readResticPasswords({
   passwordFile = process.env["RESTIC_PASSWORD_FILE"],
-}: CredentialOptions): string | undefined {
-  const bytes = passwordFile ? read(passwordFile) : Buffer.from(process.env["RESTIC_PASSWORD"] ?? "");
-  const password = trimPassword(bytes.toBase64());
+}: CredentialOptions): readonly string[] {
+  const raw = (passwordFile ? read(passwordFile) : Buffer.from(process.env["RESTIC_PASSWORD"] ?? "")).toBase64();
+  const password = passwordFile ? decodePassword(raw) : trimPassword(raw);
   if (password === "" && passwordFile) throw new UsageError(`the password file ${passwordFile} is empty`);
-  return password === "" ? undefined : password;
+  return password === "" ? [] : [...new Set([password, trimPassword(raw), btoa(`\xef\xbb\xbf${atob(password)}`)])];
 }
 
-function read(path: string): Buffer {
+const decodePassword = (base64: string): string =>
+  trimPassword(withoutByteOrderMark(Uint8Array.fromBase64(base64)).toBase64());
+
+function read(path: string): Uint8Array {
   try {
-    return readFileSync(path);
+    return readUserBytes(path);
   } catch (error) {
     throw new UsageError(`cannot read ${path}: ${(error as Error).message}`);
   }
@@ -152,10 +156,11 @@ export async function prepareBackupTarget(
     undefinedIfNotFound(client.get(resourceReferences.secrets, { namespace, name: secretName }));
   const present = await readSecret(name);
   const stored = present?.data?.["password"];
-  const given = readResticPassword(options);
+  const forms = readResticPasswords(options);
+  const [given] = forms;
   const newest = known[0] && (await readSecret(known[0].secretName));
   const replaced = [present, newest].flatMap((secret) => previousPasswords(secret?.data ?? {}));
-  if (replaced.some((former) => trimPassword(former) === given)) {
+  if (replaced.some((former) => forms.includes(trimPassword(former)))) {
     throw new UsageError(
       '"agent rotate-credentials" has replaced this password; omit it, and unset RESTIC_PASSWORD and RESTIC_PASSWORD_FILE',
     );
@@ -170,7 +175,7 @@ export async function prepareBackupTarget(
   const hasFailed =
     finishedBackups(made.items).find(({ spec }) => spec.target.location === location)?.status!.phase === "Failed";
   const mayReplace = hasFailed && !isProven;
-  if (isUsed && !mayReplace && given && stored && trimPassword(stored) !== given) {
+  if (isUsed && !mayReplace && given && stored && !forms.includes(trimPassword(stored))) {
     throw new UsageError(
       `the backups in ${location} use a different password; omit the password to use the one stored in the cluster`,
     );

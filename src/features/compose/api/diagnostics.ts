@@ -1,4 +1,5 @@
 /** Collects errors and warnings about a Compose file, each with its file and line. */
+import { TextError } from "#lib/base/index.ts";
 import type { YamlPath } from "./model.ts";
 
 /** An error that the user can fix. Its message has one line per problem. */
@@ -65,5 +66,13 @@ export class Diagnostics {
   #describe(path: YamlPath, text: string): string {
     const steps = path.map((step) => (typeof step === "number" ? `[${step}]` : `.${step}`));
     return [this.#locate(path), steps.join("").slice(1), text].filter(Boolean).join(": ");
+  }
+}
+
+export function orComposeError<T>(read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    throw error instanceof TextError ? new ComposeError(error.message) : error;
   }
 }

@@ -1,13 +1,16 @@
 import { existsSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
-import { type ProjectFileSystem, isWithinDirectory } from "../api/index.ts";
-import { readBounded } from "./read-bounded.ts";
+import { readBounded } from "#lib/base/io.ts";
+import { composeFileBytesMax, isWithinDirectory, type ProjectFileSystem } from "../api/index.ts";
 
 export const localFiles: ProjectFileSystem = {
   home: homedir(),
   // Pipes, as from `-f <(…)`, are allowed too.
-  read: (path) => (statSync(path, { throwIfNoEntry: false })?.isDirectory() === false ? readBounded(path) : undefined),
+  read: (path) =>
+    statSync(path, { throwIfNoEntry: false })?.isDirectory() === false
+      ? readBounded(path, composeFileBytesMax)
+      : undefined,
   list: (path) => (statSync(path, { throwIfNoEntry: false })?.isDirectory() ? readdirSync(path) : []),
   escapes: (path, directory) =>
     isWithinDirectory(path, directory) &&
@@ -31,7 +34,7 @@ export const projectFiles: ProjectFileSystem = {
   read(path) {
     const isStdin = path === resolve("-");
     if (!isStdin && localFiles.stat(path)?.isFile !== false) return localFiles.read(path);
-    if (!pipes.has(path)) pipes.set(path, isStdin ? readBounded(0) : localFiles.read(path));
+    if (!pipes.has(path)) pipes.set(path, isStdin ? readBounded(0, composeFileBytesMax) : localFiles.read(path));
     return pipes.get(path);
   },
 };

@@ -1,9 +1,9 @@
 /** Parses and validates the flags of `agent deploy`. Flags that `docker run` also has behave the same. */
-import { readFileSync } from "node:fs";
 import { posix } from "node:path";
 import { checkDns1035Label, checkDns1123Subdomain, tryParseQuantity } from "#api/index.ts";
 import { parseEnvVariable, parseIntegerFlag, UsageError } from "#cli/index.ts";
-import { errorMessage } from "#lib/base/index.ts";
+import { errorMessage, parseEnvLines } from "#lib/base/index.ts";
+import { readUserText } from "#lib/base/io.ts";
 import { normalizeImageName } from "#node/runtime/images/index.ts";
 import { deployExample, type SettingsChange } from "../api/index.ts";
 
@@ -68,10 +68,13 @@ function parseHost(host: string): string {
   throw new UsageError(`--host takes a DNS name such as shop.example.com, not ${JSON.stringify(host)}`);
 }
 
+/** The variables become a Secret. */
+const envFileBytesMax = 2 ** 20;
+
 function readEnvFile(path: string): readonly string[] {
   try {
-    const lines = readFileSync(path, "utf8").split(/\r?\n/);
-    return lines.map((line) => line.trimStart()).filter((line) => line !== "" && !line.startsWith("#"));
+    const lines = [...parseEnvLines(readUserText(path, envFileBytesMax), path)];
+    return lines.map(([name, value]) => (value === undefined ? name : `${name}=${value}`));
   } catch (error) {
     throw new UsageError(`--env-file cannot be read: ${errorMessage(error)}`, { cause: error });
   }

@@ -1,11 +1,12 @@
 /** The entries of local clusters in the user's kubeconfig file. */
-import { existsSync, readFileSync, realpathSync } from "node:fs";
+import { existsSync, realpathSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { dumpYaml } from "#api/index.ts";
 import { findKubeconfig, kubeconfigFromEnv } from "#cli/connection/index.ts";
 import { defineFlags, type Io, type OptionsOf } from "#cli/index.ts";
-import { replaceFileSync } from "#lib/base/io.ts";
+import { shellQuoteIfNeeded } from "#lib/base/index.ts";
+import { readUserText, replaceFileSync } from "#lib/base/io.ts";
 import { parseKubeconfig, prefixedClusterName, withoutCluster } from "./plan.ts";
 
 export const kubeconfigFlag = defineFlags().option(
@@ -21,8 +22,7 @@ export function kubeconfigPathOf({ kubeconfig }: OptionsOf<typeof kubeconfigFlag
   return existsSync(path) ? realpathSync(path) : path;
 }
 
-export const readKubeconfig = (path: string) =>
-  parseKubeconfig(path, existsSync(path) ? readFileSync(path, "utf8") : "");
+export const readKubeconfig = (path: string) => parseKubeconfig(path, existsSync(path) ? readUserText(path) : "");
 
 /** Makes the cluster the current context. Returns false if the file has no context for it. */
 export function selectContext(path: string, name: string): boolean {
@@ -40,7 +40,9 @@ export function warnIfShadowed(io: Io, options: OptionsOf<typeof kubeconfigFlag>
   if (!existsSync(path)) return;
   const used = findKubeconfig(options.kubeconfig);
   if (realpathSync(used) !== path)
-    io.error(`Warning: agent uses the cluster in ${used} until you run: export KUBECONFIG=${path}\n`);
+    io.error(
+      `Warning: agent uses the cluster in ${used} until you run: export KUBECONFIG=${shellQuoteIfNeeded(path)}\n`,
+    );
 }
 
 export function removeFromKubeconfig(path: string, name: string): void {

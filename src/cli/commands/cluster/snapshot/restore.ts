@@ -3,6 +3,7 @@ import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
+import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { restoredAccessWarning } from "../exposure-warnings.ts";
 import { promptForMissingNodes, describeNodes, missingNodeFlags } from "../other-nodes.ts";
 import { readSnapshotFrom, s3Flags } from "./location.ts";
@@ -46,7 +47,7 @@ async function restoreSnapshot(io: Io, target: string, options: Options): Promis
   io.out(
     `restored ${outcome.keys} keys, as of ${snapshot.info.time}, into ${dataDirectory}: a new cluster with one server.\n` +
       `Later writes are lost. Next:\n\n  ${startCommandOf(dataDirectory)}\n` +
-      `  agent encryption import FILE --data-dir ${dataDirectory}   # for its Secrets: the exported keys, or encryption.keys of an old server\n` +
+      `  agent encryption import FILE --data-dir ${shellQuoteIfNeeded(dataDirectory)}   # for its Secrets: the exported keys, or encryption.keys of an old server\n` +
       describeNodes(outcome.nodes),
   );
   return 0;

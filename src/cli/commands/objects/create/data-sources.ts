@@ -3,6 +3,7 @@ import { parseList, parseKeyValueFlag } from "#cli/arguments/lists.ts";
 import { UsageError } from "#cli/errors.ts";
 import { defineFlags, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
+import { decodeText, parseEnvLines } from "#lib/base/index.ts";
 
 export const dataFlags = defineFlags()
   .repeatable("--from-literal <key=value>", "a key and its value; repeatable")
@@ -32,17 +33,10 @@ export async function readDataSources(
     }
   }
   for (const path of parseList(options.fromEnvFile)) {
-    const lines = new TextDecoder().decode(await io.files.readBytes(path)).split(/\r?\n/);
-    for (const [index, line] of lines.entries()) {
-      // As in kubectl, quotes are part of the value.
-      if (!/^\s*(#|$)/.test(line)) add(...parseEnvLine(line.trimStart(), `${path}:${index + 1}`));
+    for (const [key, value, line] of parseEnvLines(decodeText(await io.files.readBytes(path), path), path)) {
+      if (value === undefined) throw new UsageError(`${path}:${line}: expected NAME=VALUE`);
+      add(key, value);
     }
   }
   return data;
-}
-
-/** The error does not quote the line, which may be part of a secret. */
-function parseEnvLine(line: string, location: string): readonly [string, string] {
-  if (line.indexOf("=") < 1) throw new UsageError(`${location}: expected KEY=VALUE`);
-  return parseKeyValueFlag("--from-env-file", line);
 }

@@ -1,5 +1,6 @@
 /** The `webhook` provider, which calls an administrator's server to create and delete machines. */
 import { join } from "node:path";
+import { readUserText } from "#lib/base/io.ts";
 import type { PoolMachine } from "../input.ts";
 import type { MachineProvider } from "../provider.ts";
 import { joinArguments, type ProviderSettings } from "./join.ts";
@@ -7,7 +8,7 @@ import { joinArguments, type ProviderSettings } from "./join.ts";
 export function webhookProvider(settings: ProviderSettings): MachineProvider {
   async function post({ pool, machine }: PoolMachine, body: object, signal: AbortSignal): Promise<void> {
     const { url, caBundle, tokenFile } = pool.spec.provider.webhook!;
-    const bearer = tokenFile && (await Bun.file(join(settings.directory, tokenFile)).text()).trim();
+    const bearer = tokenFile && readUserText(join(settings.directory, tokenFile)).trim();
     const response = await fetch(url, {
       // Following a redirect could leak the join token.
       method: "POST",

@@ -19,7 +19,15 @@ import {
   withoutTaggedDigests,
   serverLabel,
 } from "#api/index.ts";
-import { errorMessage, fairOrder, fairShare, raceTimeout, repeat, Semaphore } from "#lib/base/index.ts";
+import {
+  errorMessage,
+  fairOrder,
+  fairShare,
+  raceTimeout,
+  repeat,
+  Semaphore,
+  shellQuoteIfNeeded,
+} from "#lib/base/index.ts";
 import { type BackupSource, claimOfVolume } from "../../api/backup-sources.ts";
 import {
   clusterRepository,
@@ -447,7 +455,7 @@ export class BackupRun {
     // After a new password, the previous password's repository is that proof.
     if (mustExist && (affected.length > 0 || !(await BackupRepositories.exists(this.#context, stored.at(-1)!, name)))) {
       throw new Error(
-        `${describeRepository(name)} is gone; make it available again, or start over with "agent backup create --to ${target.location} --recreate"`,
+        `${describeRepository(name)} is gone; make it available again, or start over with "agent backup create --to ${shellQuoteIfNeeded(target.location)} --recreate"`,
       );
     }
     for (const { metadata } of affected) {

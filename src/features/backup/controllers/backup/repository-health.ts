@@ -3,7 +3,7 @@
  * (docs/internals/backups.md#verification-and-repair).
  */
 import { deleteObject } from "#control/controllers/public.ts";
-import { equalJson, errorMessage } from "#lib/base/index.ts";
+import { equalJson, errorMessage, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { finishedBackups, repositoryHostOf, snapshotTagOf } from "../../api/backups.ts";
 import { repositoryDirectory } from "../../api/generations.ts";
 import { backups, type RepositoryName, type SnapshotCopy } from "../../api/kinds/backup.ts";
@@ -249,7 +249,7 @@ export async function reviewDamagedRepositories(
 
 export function startOverRemedy({ target, generation }: BackupRepositories, { name }: RepositoryName): string {
   const directory = repositoryDirectory(name, generation);
-  return `To start a new repository, rename its directory ${directory}, and run "agent backup create --to ${target.location} --recreate"`;
+  return `To start a new repository, rename its directory ${directory}, and run "agent backup create --to ${shellQuoteIfNeeded(target.location)} --recreate"`;
 }
 
 async function markDamagedCopies({ client }: BackupContext, location: string): Promise<void> {

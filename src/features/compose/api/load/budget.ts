@@ -2,8 +2,9 @@
  * Limits the work of loading a project. Aliases, variables, `include` and `extends` all repeat values, so a few lines
  * could otherwise exhaust memory. Every repetition counts.
  */
+import { decodeText } from "#lib/base/index.ts";
 import { type ProjectFileSystem, composeFileBytesMax } from "../model.ts";
-import { TooLargeError } from "../diagnostics.ts";
+import { orComposeError, TooLargeError } from "../diagnostics.ts";
 
 const readsMax = 10_000;
 const bytesMax = 32 * 2 ** 20;
@@ -21,7 +22,7 @@ export class LoadBudget {
     if (content.length > composeFileBytesMax)
       throw new TooLargeError(`${path} is larger than ${composeFileBytesMax / 2 ** 20} MiB`);
     this.spend(content.length, path);
-    return new TextDecoder().decode(content);
+    return orComposeError(() => decodeText(content, path));
   }
 
   countRead(path: string): void {

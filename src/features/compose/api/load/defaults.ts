@@ -136,9 +136,7 @@ function readFiles(
       if (required) notes.reject(path, `${file} does not exist${remedy}`);
       continue;
     }
-    const parsed = notes.attempt(path, () =>
-      format === "raw" ? parseRawEnv(text, outer) : parseDotenv(file, text, outer),
-    );
+    const parsed = notes.attempt(path, () => (format === "raw" ? parseRawEnv : parseDotenv)(file, text, outer));
     // What cannot be stored is left out, so that the result is the same with and without the file.
     const own = [...(parsed ?? [])].filter(([key]) => stored.length === 0 || !selectsProject(key));
     for (const [key, value] of [...own, ...stored]) values.set(key, value);

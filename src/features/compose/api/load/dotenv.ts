@@ -1,6 +1,6 @@
 /** Parses `.env` and `env_file` as Docker Compose does. Its rules differ from the dotenv packages. */
-import { getKey, lookupTable } from "#lib/base/index.ts";
-import { ComposeError, TooLargeError } from "../diagnostics.ts";
+import { getKey, lookupTable, parseEnvLines } from "#lib/base/index.ts";
+import { ComposeError, orComposeError, TooLargeError } from "../diagnostics.ts";
 import { interpolate, type Variables } from "./interpolate.ts";
 import type { Environment, ProjectFileSystem } from "../model.ts";
 import { LoadBudget } from "./budget.ts";
@@ -26,8 +26,7 @@ const escapes = lookupTable<string>({
  * Values may reference `outer` and earlier lines, and `outer` wins. A bare name takes its value from `outer`. Throws a
  * ComposeError with the file and line.
  */
-export function parseDotenv(file: string, content: string, outer: Variables): ReadonlyMap<string, string> {
-  const text = content.replace(/^\uFEFF/, "");
+export function parseDotenv(file: string, text: string, outer: Variables): ReadonlyMap<string, string> {
   const values = new Map<string, string>();
   const variables: Variables = { ...outer, get: (name) => outer.get(name) ?? values.get(name) };
   let at = 0;
@@ -64,13 +63,11 @@ export function parseDotenv(file: string, content: string, outer: Variables): Re
 }
 
 /** With `format: raw`, quotes and variables in values are taken literally. */
-export function parseRawEnv(text: string, outer: Variables): ReadonlyMap<string, string> {
-  const lines = text.split(/\r?\n/).map((line) => line.trimStart());
-  const pairs = lines
-    .filter((line) => line !== "" && !line.startsWith("#"))
-    .map((line) => /^([^=]*)(?:=(.*))?$/s.exec(line)!)
-    .map(([, name = "", value = outer.get(name)]) => [name, value] as const);
-  return new Map(pairs.filter((pair): pair is [string, string] => pair[1] !== undefined));
+export function parseRawEnv(file: string, text: string, outer: Variables): ReadonlyMap<string, string> {
+  const lines = orComposeError(() => [...parseEnvLines(text, file)]);
+  return new Map(
+    lines.flatMap(([name, value = outer.get(name)]) => (value === undefined ? [] : [[name, value] as const])),
+  );
 }
 
 /** Returns the variables of one file. `shell` only fills references. Throws ComposeError, also if one is unset. */

@@ -40,6 +40,8 @@ export function interpolate(text: string, variables: Variables): string {
   return result;
 }
 
+const depthMax = 100;
+
 const invalid = (text: string) =>
   new ComposeError(`${JSON.stringify(text)} is not a valid expression; use $$ for a literal dollar sign`);
 
@@ -49,7 +51,8 @@ const invalid = (text: string) =>
 function closingBrace(text: string, start: number): number {
   let depth = 0;
   for (let at = start + 1; at < text.length; at++) {
-    if (text[at] === "{") depth++;
+    if (text[at] === "{" && ++depth > depthMax)
+      throw new ComposeError(`an expression is nested more than ${depthMax} deep`);
     if (text[at] === "}" && --depth === 0) return at;
   }
   if (text.lastIndexOf("}") > start) return text.lastIndexOf("}");

@@ -1,6 +1,6 @@
 /** Parses one YAML file into its values, the line numbers of its keys, and the paths tagged `!reset` or `!override`. */
-import { isJsonObject, type JsonObject } from "#lib/base/index.ts";
-import { lineAt, locatePath, parseYamlNodes, toJsonValue, YamlError, type YamlNode } from "#lib/yaml/index.ts";
+import { isJsonObject, type JsonObject, lineAt } from "#lib/base/index.ts";
+import { locatePath, parseYamlNodes, toJsonValue, YamlError, type YamlNode } from "#lib/yaml/index.ts";
 import type { YamlPath } from "../model.ts";
 import { ComposeError } from "../diagnostics.ts";
 import type { LoadBudget } from "./budget.ts";

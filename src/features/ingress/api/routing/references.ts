@@ -1,5 +1,6 @@
 /** Lists and validates the Secrets and ConfigMaps that routes reference. Pure. */
 import type { ConfigMap, Secret } from "#api/types/core.v1.ts";
+import { withoutByteOrderMark } from "#lib/base/index.ts";
 import { headerLines, headersMax } from "./annotations/values.ts";
 import type { BackendTls, DataReference, HeaderChange, Route } from "./route.ts";
 
@@ -8,7 +9,7 @@ export type DecodedData = Readonly<Record<string, string>>;
 
 export function decodedDataOf(kind: DataReference["kind"], { data = {} }: Secret | ConfigMap): DecodedData {
   if (kind === "ConfigMap") return data;
-  const decode = (text: string): string => new TextDecoder().decode(Uint8Array.fromBase64(text));
+  const decode = (text: string): string => new TextDecoder().decode(withoutByteOrderMark(Uint8Array.fromBase64(text)));
   return Object.fromEntries(Object.entries(data).map(([key, value]) => [key, decode(value)]));
 }
 

@@ -2,12 +2,12 @@
  * Parses `--acme-dns-config`, which lists the zones where the cluster may create DNS-01 records. The configuration is a
  * file on the servers rather than an API object, because it specifies commands and keys that can change a whole zone.
  */
-import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { ConfigurationFileError, configurationKind } from "#api/crd/index.ts";
 import { ConfigError } from "#app/config/index.ts";
 import { readYamlMap } from "#app/config/io.ts";
 import { canonicalDomain, errorMessage, splitHostPort } from "#lib/base/index.ts";
+import { readUserText } from "#lib/base/io.ts";
 import { tsigAlgorithms, type TsigKey } from "../../acme/io.ts";
 
 export interface DnsZone {
@@ -96,7 +96,7 @@ function zoneOf(
 ): DnsZone {
   const secretIn = (file: string): string => {
     try {
-      return readFileSync(resolve(dirname(path), file), "utf8").trim();
+      return readUserText(resolve(dirname(path), file)).trim();
     } catch (error) {
       throw new ConfigError(`${path}: the key of the zone ${name} cannot be read: ${errorMessage(error)}`, {
         cause: error,

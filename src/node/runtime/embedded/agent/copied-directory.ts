@@ -1,6 +1,7 @@
 /** Detects a runtime directory that was copied or moved while its sandboxes were running. */
 import { existsSync, readdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
+import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { readJsonFile } from "#lib/base/io.ts";
 import { isProcessAlive, type ProcessIdentity } from "#lib/linux/io.ts";
 import { pauseRecordPath, sandboxesPath, type ShimConfig, shimConfigPath } from "../records.ts";
@@ -16,7 +17,7 @@ export function explainCopiedDirectory(directory: string): string | undefined {
     if (origin === paths.directory || !isProcessAlive(readJsonFile<ProcessIdentity>(pauseRecordPath(paths, id))))
       continue;
     const from = dirname(origin);
-    const stop = `run "agent stop --data-dir ${from}"`;
+    const stop = `run "agent stop --data-dir ${shellQuoteIfNeeded(from)}"`;
     const remedy = existsSync(origin)
       ? `${stop}, and copy the directory again`
       : `move it back, ${stop}, and move it again`;
