@@ -19,6 +19,8 @@ export interface ConntrackEntry {
   readonly original: ConntrackTuple;
   /** Addresses of the replies. The source is the real endpoint. */
   readonly reply: ConntrackTuple;
+  /** Whether a packet has come back. */
+  readonly isReplied: boolean;
 }
 
 export interface ConntrackTuple {
@@ -69,7 +71,7 @@ function forget(
     if (status.mask !== 0) writer.attributeU32be(CTA.status, status.bits).attributeU32be(CTA.statusMask, status.mask);
   })) {
     const attributes = decodeAttributes(message.body.subarray(4));
-    if ((decodeU32be(attributes.get(CTA.status) ?? new Uint8Array(4)) & status.mask) !== status.bits) continue;
+    if ((statusOf(attributes) & status.mask) !== status.bits) continue;
     const tuple = attributes.get(CTA.tupleOriginal);
     const connection = decodeConnection(family, attributes);
     if (tuple === undefined || connection === undefined || !select(connection)) continue;
@@ -88,11 +90,15 @@ function forget(
   return forgotten;
 }
 
+const statusOf = (attributes: NetlinkAttributes): number =>
+  decodeU32be(attributes.get(CTA.status) ?? new Uint8Array(4));
+
 function decodeConnection(family: IpFamily, attributes: NetlinkAttributes): ConntrackEntry | undefined {
   const original = decodeTuple(family, attributes.get(CTA.tupleOriginal));
   const reply = decodeTuple(family, attributes.get(CTA.tupleReply));
   if (original === undefined || reply === undefined) return undefined;
-  return { protocol: original.protocol, original: original.tuple, reply: reply.tuple };
+  const isReplied = (statusOf(attributes) & IPS.seenReply) !== 0;
+  return { protocol: original.protocol, original: original.tuple, reply: reply.tuple, isReplied };
 }
 
 function decodeTuple(

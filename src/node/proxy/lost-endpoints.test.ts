@@ -29,6 +29,7 @@ const connection = {
   protocol: 6,
   original: { source: "10.42.0.9", sourcePort: 4000, destination: "10.43.0.80", destinationPort: 6379 },
   reply: { source: "10.42.1.5", sourcePort: 6379, destination: "10.42.0.9", destinationPort: 4000 },
+  isReplied: true,
 };
 
 type Step = (informers: { nodes: MemoryInformer<Node>; slices: MemoryInformer<EndpointSlice> }) => unknown;
@@ -169,4 +170,18 @@ test("a reboot resets only the most recently removed endpoints", async () => {
   const isReset = (source: string) => isLost({ ...connection, reply: { ...connection.reply, source } });
   expect([connection.reply.source, addresses[0]!, addresses.at(-1)!].map(isReset)).toEqual([false, true, true]);
   await proxy.stop();
+});
+
+test("a reset is repeated while the client's segment goes unanswered to a rebooted node's old address", async () => {
+  let entry = { ...connection, isReplied: true };
+  let resets = 0;
+  const { world, nodes, slices, proxy } = await start((select) => {
+    if (!select(entry)) return 0;
+    entry = { ...connection, isReplied: ++resets === 3 };
+    return 1;
+  });
+  steps["node rebooted"]({ nodes, slices });
+  await proxy.settled();
+  await world.advance(60_000);
+  expect(resets).toBe(3);
 });

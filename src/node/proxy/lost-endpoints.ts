@@ -36,6 +36,8 @@ interface Removal extends Omit<PendingReset, "isRebooted"> {
 /** Long enough for an endpoint that moves between slices to reappear. Also the minimum interval between table scans. */
 const delayMs = 500;
 const retryMs = 15_000;
+const followUpMs = 3_000;
+const followUpsMax = 100;
 /** Bounds the memory while the rules or the resets keep failing. It is the number of pods in the largest cluster. */
 export const pendingResetsMax = 150_000;
 /** How far the Node watch may lag behind the EndpointSlice watch. Each reconnects with its own backoff. */
@@ -50,6 +52,7 @@ export class LostEndpoints {
   readonly #pending = new Map<string, PendingReset>();
   /** Oldest first. A slice can drop a rebooted node's old addresses before the Node reports the reboot. */
   readonly #removals = new Map<string, Removal>();
+  readonly #followUps = new Set<Cancel>();
   #cancel: Cancel | undefined;
 
   constructor(options: LostEndpointsOptions) {
@@ -100,6 +103,7 @@ export class LostEndpoints {
 
   stop(): void {
     this.#cancel?.();
+    for (const cancel of this.#followUps) cancel();
   }
 
   #pruneRemovals(): void {
@@ -150,8 +154,28 @@ export class LostEndpoints {
           table.frontendsOf(serviceKey).some((frontend) => isConnectionTo(frontend, connection)),
         );
       const connections = dataplane.resetConnections?.(isLost);
-      if (connections) world.log.info("reset connections to pods on a lost node", { connections });
+      if (!connections) continue;
+      world.log.info("reset connections to pods on a lost node", { connections });
+      if (lost.some(({ isRebooted }) => isRebooted)) this.#followUp(dataplane, isLost, followUpsMax);
     }
+  }
+
+  /**
+   * A Service lists a rebooted node's old addresses for a while. A client's one segment then goes to an address that
+   * does not answer, and the client would wait forever.
+   */
+  #followUp(dataplane: Dataplane, isLost: (connection: ConntrackEntry) => boolean, attemptsLeft: number): void {
+    const { clock, log } = this.#options.world;
+    const cancel = clock.after(followUpMs, () => {
+      this.#followUps.delete(cancel);
+      try {
+        if (!dataplane.resetConnections?.((each) => !each.isReplied && isLost(each))) return;
+      } catch (error) {
+        log.warn("failed to reset unanswered connections to a rebooted node", { error });
+      }
+      if (attemptsLeft > 1) this.#followUp(dataplane, isLost, attemptsLeft - 1);
+    });
+    this.#followUps.add(cancel);
   }
 }
 
