@@ -24,7 +24,7 @@ export interface ForwardGuard {
   readonly routedNetworks: readonly Cidr[];
   /** Indexes of the bridges that connect to other machines. */
   readonly lanBridges: readonly number[];
-  /** If false, another firewall limits forwarding, and only the Service CIDR is guarded. */
+  /** If false, someone else has made the host a router, and only the pod and Service CIDRs are guarded. */
   readonly guardsForwarding: boolean;
 }
 
@@ -80,6 +80,7 @@ export function forwardGuardBatch(guard: ForwardGuard): NftBatch {
   setChain("prerouting", serviceRules, { type: "filter", hook: "prerouting", priority: preroutingPriority });
 
   const forwardRules = [
+    ...(guardsForwarding ? [] : [[...nft.inNetwork("destination", "!=", clusterCidr), accept]]),
     [...isEstablished, accept],
     // A port published by kubun or by other software.
     [...nft.connectionIs("status", nft.ctStatus.dnat, 8), accept],
@@ -98,7 +99,7 @@ export function forwardGuardBatch(guard: ForwardGuard): NftBatch {
     ]),
     [nft.counter(), drop],
   ];
-  setChain("forward", guardsForwarding ? forwardRules : [], { type: "filter", hook: "forward", priority: 0 });
+  setChain("forward", forwardRules, { type: "filter", hook: "forward", priority: 0 });
   return batch;
 }
 

@@ -179,12 +179,12 @@ describe.skipIf(cannotRun(noRoot)).each([...ipFamilies])("forwarding of %s", (fa
     expect([readSysctl(sysctl), after.chains()]).toEqual(["0", []]);
   });
 
-  test("IP forwarding that was enabled before kubun started is preserved, even after a reset", async () => {
+  test("IP forwarding that was enabled before kubun started is preserved, except toward pods", async () => {
     await start();
     boot();
     writeSysctl(sysctl, "1");
-    const { network } = await start();
-    expect(reaches(neighbor, hidden)).toBe(true);
+    const { network, pod } = await start();
+    expect([reaches(neighbor, hidden), reaches(neighbor, pod), reaches(pod, hidden)]).toEqual([true, false, true]);
     await network.destroy();
     expect(reaches(neighbor, hidden)).toBe(true);
   });

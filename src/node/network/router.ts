@@ -1,5 +1,5 @@
 /** Enables forwarding for one IP family, and keeps the forward guard installed. */
-import { hookNumbers, NftBatch, type NftSocket } from "#lib/netlink/index.ts";
+import { NftBatch, type NftSocket } from "#lib/netlink/index.ts";
 import { type ForwardGuard, forwardGuardBatch, nodeAddressesBatch } from "./forward-guard.ts";
 import { enableForwarding, managesIpForwarding, restoreForwarding } from "./router-settings.ts";
 
@@ -29,11 +29,7 @@ export class Router {
   ensure(lanBridges: readonly number[]): void {
     const { directory, clusterCidr } = this.#options;
     const guardsForwarding = managesIpForwarding(clusterCidr.family, directory);
-    if (guardsForwarding || this.#isClosedByOthers()) {
-      this.#setGuard({ ...this.#options, table: this.#table, lanBridges, guardsForwarding });
-    } else {
-      this.#removeGuard();
-    }
+    this.#setGuard({ ...this.#options, table: this.#table, lanBridges, guardsForwarding });
     if (guardsForwarding) enableForwarding(clusterCidr.family, directory);
   }
 
@@ -48,15 +44,6 @@ export class Router {
   destroy(): void {
     restoreForwarding(this.#options.clusterCidr.family, this.#options.directory);
     this.#removeGuard();
-  }
-
-  /**
-   * Docker enables forwarding with a DROP policy. Such a host is not a router, but it still needs the guard, because
-   * kubun allows DNAT connections through Docker's firewall, including connections to cluster IPs.
-   */
-  #isClosedByOthers(): boolean {
-    const chains = this.#options.socket().chains();
-    return chains.some(({ hook, policy }) => hook === hookNumbers.forward && policy === "drop");
   }
 
   #setGuard(guard: ForwardGuard): void {
