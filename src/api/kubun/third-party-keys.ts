@@ -21,7 +21,10 @@ export const thirdPartyKeys = {
     "metallb.universe.tf/loadBalancerIPs",
     "lbipam.cilium.io/ips",
     "io.cilium/lb-ipam-ips",
+    "kube-vip.io/loadbalancerIPs",
   ],
+  /** Names the AddressPool. */
+  addressPool: ["metallb.io/address-pool", "metallb.universe.tf/address-pool"],
   /** Services with the same value may share an address. */
   sharedAddress: [
     "metallb.io/allow-shared-ip",

@@ -93,6 +93,7 @@ function grantsOf(
       service: keyOf(service),
       createdAt: service.metadata.creationTimestamp ?? "",
       requested: requestedAddresses(service).find(isOfFamily),
+      pool: requestedPool(service),
       held: loadBalancerIngressOf(service).find(({ ip }) => isOfFamily(ip))?.ip,
       sharingKey: ipSharingKeyOf(service),
     }));
@@ -102,14 +103,19 @@ function grantsOf(
   const listed = [...input.services, ...(input.unmanaged ?? [])].flatMap((service) =>
     loadBalancerIngressOf(service).map(({ ip = "" }) => [canonicalIp(ip) ?? ip, keyOf(service)] as const),
   );
+  const floating = input.proxy?.floating;
   return allocatePoolAddresses(
     claims,
     ranges,
     listed,
     (address) => ofNodes.has(address) || address === input.apiAddress,
     conflictOf,
+    floating && { ...floating, address: canonicalIp(floating.address) ?? floating.address },
   );
 }
+
+export const requestedPool = ({ metadata }: Service): string | undefined =>
+  thirdPartyKeys.addressPool.map((name) => metadata.annotations?.[name]).find(Boolean);
 
 /** Returns the addresses that the Service explicitly requests, ignoring IP families that it does not use. */
 export function requestedAddresses(service: Service): readonly string[] {

@@ -44,6 +44,8 @@ export interface ProxyPorts {
   readonly hostOwners: readonly string[];
   /** Services that an administrator has allowed to take these ports. */
   readonly yieldsTo: readonly string[];
+  /** Only this Service gets the floating address, although it exists only while there are routes. */
+  readonly floating?: { readonly address: string; readonly service: string } | undefined;
 }
 
 export interface AddressPoolInput {

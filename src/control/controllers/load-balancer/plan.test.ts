@@ -334,3 +334,39 @@ describe.each(["lbipam.cilium.io/ips", "io.cilium/lb-ipam-ips", "metallb.io/load
     );
   });
 });
+
+describe("an address from a pool", () => {
+  const ranges = Object.entries({ public: "198.51.100.1-198.51.100.2", lan: "192.0.2.1" });
+  const pools = { ranges: ranges.map(([pool, text]) => ({ ...parseAddressRange(text)!, pool })), since: "" };
+  const outcomeOf = (service: Service, input: Partial<LoadBalancerInput> = {}) => {
+    const { ingress, problem } = balance([service], threeNodes, [], { pools, ...input })[0]!;
+    return ingress[0]?.ip ?? problem;
+  };
+  const holding = (ip: string, service: Service): Service => ({
+    ...service,
+    status: { loadBalancer: { ingress: [{ ip }] } },
+  });
+  const annotated = (annotations: Record<string, string>): Service => {
+    const service = balancer("a", [80]);
+    return { ...service, metadata: { ...service.metadata, annotations } };
+  };
+
+  test("follows the annotations of MetalLB and kube-vip", () => {
+    const inPool = (name: string) => annotated({ "metallb.io/address-pool": name });
+    expect(outcomeOf(inPool("lan"))).toBe("192.0.2.1");
+    expect(outcomeOf(holding("198.51.100.1", inPool("lan")))).toBe("192.0.2.1");
+    expect(outcomeOf(inPool("none"))).toContain("asks for the pool none");
+    expect(outcomeOf(holding("198.51.100.1", inPool("none")))).toBe("198.51.100.1");
+    expect(outcomeOf(annotated({ "kube-vip.io/loadbalancerIPs": "192.0.2.1" }))).toBe("192.0.2.1");
+  });
+
+  test("is never the floating address, even while its Service is absent", () => {
+    const floating = { address: "198.51.100.1", service: "default/own" };
+    const input = { proxy: { used: [], web: [], hostOwners: [], yieldsTo: [], floating } };
+    const asking = (name: string) => balancer(name, [80], { loadBalancerIP: floating.address });
+    expect(outcomeOf(balancer("a", [80]), input)).toBe("198.51.100.2");
+    expect(outcomeOf(holding(floating.address, balancer("a", [80])), input)).toBe("198.51.100.2");
+    expect(outcomeOf(asking("a"), input)).toContain("is the floating address");
+    expect(outcomeOf(asking("own"), input)).toBe(floating.address);
+  });
+});

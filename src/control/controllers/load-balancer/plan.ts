@@ -7,7 +7,7 @@
 import { keyOf } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import { type LoadBalancerPlan, type LoadBalancerInput, loadBalancerIngressOf } from "./input.ts";
-import { assignPoolAddresses, requestedAddresses } from "./from-pools.ts";
+import { assignPoolAddresses, requestedAddresses, requestedPool } from "./from-pools.ts";
 import { isLoadBalancerNode } from "./node-addresses.ts";
 import { assignNodeAddresses } from "./on-nodes.ts";
 
@@ -27,7 +27,11 @@ export function planLoadBalancers(known: Omit<LoadBalancerInput, "eligible">): R
 /** Without pools, only the nodes' own addresses can be had. */
 function withUnmetRequest(service: Service, balance: LoadBalancerPlan): LoadBalancerPlan {
   const unmet = requestedAddresses(service).find((address) => !balance.ingress.some(({ ip }) => ip === address));
-  if (unmet === undefined) return balance;
+  const pool = requestedPool(service);
+  if (unmet === undefined)
+    return pool === undefined
+      ? balance
+      : { ...balance, problem: `it asks for the pool ${pool}; create an AddressPool with that name` };
   return { ...balance, problem: `it asks for the address ${unmet}; create an AddressPool that contains it` };
 }
 
@@ -40,5 +44,7 @@ function usesPools(service: Service, { pools }: Pick<LoadBalancerInput, "pools">
   if (pools === undefined) return false;
   const isOnNodes = loadBalancerIngressOf(service).some(({ ports }) => ports !== undefined);
   const isOlder = (service.metadata.creationTimestamp ?? "") < pools.since;
-  return !(isOnNodes && isOlder) || requestedAddresses(service).length > 0;
+  const pool = requestedPool(service);
+  const hasItsPool = pool !== undefined && pools.ranges.some((range) => range.pool === pool);
+  return !(isOnNodes && isOlder) || requestedAddresses(service).length > 0 || hasItsPool;
 }

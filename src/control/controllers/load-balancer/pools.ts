@@ -16,6 +16,7 @@ export interface AddressRange {
   readonly family: IpFamily;
   readonly first: bigint;
   readonly last: bigint;
+  readonly pool?: string;
 }
 
 export interface AddressPoolReport {
@@ -52,7 +53,7 @@ export function usablePools(pools: readonly AddressPool[], taken: ReadonlyMap<st
     } else {
       reports.set(metadata.name, {});
       for (const { range } of own) {
-        ranges.push(range!);
+        ranges.push({ ...range!, pool: metadata.name });
         owners.push({ name: `the pool ${metadata.name}`, range: range! });
       }
     }
@@ -66,6 +67,8 @@ export interface PoolAddressRequest {
   readonly createdAt: string;
   /** The address that the Service explicitly requests. */
   readonly requested: string | undefined;
+  /** The pool that the Service asks for. */
+  readonly pool?: string | undefined;
   /** The Service's current address. */
   readonly held: string | undefined;
   /** Only Services with the same key can share an address. */
@@ -81,6 +84,7 @@ export type AddressAllocation = { readonly address: string } | { readonly proble
  * @param listed the addresses in the stored status of any Service
  * @param isUsed reports whether a host already has the address
  * @param conflictOf returns the reason that a Service cannot share the holder's address, if any
+ * @param reserved an address that only one Service may have
  */
 export function allocatePoolAddresses(
   claims: readonly PoolAddressRequest[],
@@ -88,11 +92,13 @@ export function allocatePoolAddresses(
   listed: readonly (readonly [address: string, service: string])[],
   isUsed: (address: string) => boolean,
   conflictOf: (service: string, holder: string) => string | undefined,
+  reserved?: { readonly address: string; readonly service: string },
 ): ReadonlyMap<string, AddressAllocation> {
   const byAge = claims.toSorted((a, b) => compare(a.createdAt, b.createdAt) || compare(a.service, b.service));
-  const isInPool = (text: string) => {
+  const rangesByPool = Map.groupBy(ranges, ({ pool }) => pool);
+  const isIn = (among: readonly AddressRange[], text: string) => {
     const address = parseIp(text);
-    return address !== undefined && ranges.some((range) => contains(range, address)) && !isUsed(text);
+    return address !== undefined && among.some((range) => contains(range, address)) && !isUsed(text);
   };
   const holders = new Map<string, readonly string[]>();
   const addressesByKey = new Map<string | undefined, Set<string>>();
@@ -103,8 +109,13 @@ export function allocatePoolAddresses(
       addressesByKey.set(sharingKey, (addressesByKey.get(sharingKey) ?? new Set()).add(address));
     grants.set(service, { address });
   };
-  const problemOf = ({ service }: PoolAddressRequest, address: string): string | undefined => {
-    if (!isInPool(address)) return `the address ${address} is not in any address pool`;
+  const problemOf = ({ service, pool }: PoolAddressRequest, address: string): string | undefined => {
+    if (!isIn(ranges, address)) return `the address ${address} is not in any address pool`;
+    if (address === reserved?.address && service !== reserved.service)
+      return `the address ${address} is the floating address of the Ingress`;
+    // A Service whose pool does not exist keeps its address.
+    if (pool !== undefined && !isIn(rangesByPool.get(pool) ?? ranges, address))
+      return `the address ${address} is not in the pool ${pool}`;
     for (const holder of holders.get(address) ?? []) {
       const conflict = conflictOf(service, holder);
       if (conflict !== undefined) return `the address ${address} belongs to the Service ${holder}: ${conflict}`;
@@ -120,13 +131,28 @@ export function allocatePoolAddresses(
     const owner = releasing.get(address);
     return problemOf(claim, address) ?? (owner && `the address ${address} belongs to ${releasingOwner(owner)}`);
   };
-  const free = freeAddresses(ranges, (address) => !holders.has(address) && !releasing.has(address) && !isUsed(address));
+  const isFree = (address: string): boolean =>
+    !holders.has(address) && !releasing.has(address) && !isUsed(address) && address !== reserved?.address;
+  const free = new Map<string | undefined, Generator<string, undefined>>();
+  const allocate = (claim: PoolAddressRequest): AddressAllocation => {
+    const { pool, requested, sharingKey } = claim;
+    const among = pool === undefined ? ranges : rangesByPool.get(pool);
+    if (among === undefined && requested === undefined)
+      return { problem: `it asks for the pool ${pool}; create an AddressPool with that name` };
+    const shared = [...(addressesByKey.get(sharingKey) ?? [])];
+    const address =
+      requested ??
+      shared.find((each) => !newcomerProblemOf(claim, each)) ??
+      free.getOrInsertComputed(pool, () => freeAddresses(among!, isFree)).next().value;
+    if (address === undefined)
+      return { problem: pool === undefined ? "all address pools are exhausted" : `the pool ${pool} is exhausted` };
+    const problem = newcomerProblemOf(claim, address);
+    return problem === undefined ? { address } : { problem };
+  };
   for (const claim of byAge.filter(({ service }) => !grants.has(service))) {
-    const shared = [...(addressesByKey.get(claim.sharingKey) ?? [])];
-    const address = claim.requested ?? shared.find((each) => !newcomerProblemOf(claim, each)) ?? free.next().value;
-    const problem = address === undefined ? "all address pools are exhausted" : newcomerProblemOf(claim, address);
-    if (problem === undefined) grant(claim, address!);
-    else grants.set(claim.service, { problem });
+    const allocation = allocate(claim);
+    if ("address" in allocation) grant(claim, allocation.address);
+    else grants.set(claim.service, allocation);
   }
   return grants;
 }

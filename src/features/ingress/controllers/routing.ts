@@ -9,6 +9,7 @@ import { GatewayInformers } from "../api/gateway-informers.ts";
 import { hostClaims } from "../api/kinds/host-claim.ts";
 import { IncrementalPlanner, memoizeByObject, RoutingSource, proxySettingsOf } from "../api/routing/index.ts";
 import type { RoutingOptions } from "./options.ts";
+import { floatingServiceKey } from "./ingress/floating-address.ts";
 
 /**
  * Maximum share of time that each controller spends planning. It is small because six controllers plan, all on the API
@@ -69,11 +70,13 @@ export const watchProxyPorts =
       current() {
         if (ingress === undefined) return undefined;
         const ofGateways = gateways.objects ? [...source.plan(ingress).gateways!.ports.keys()] : [];
+        const { yieldsTo, floatingAddress: address } = proxySettingsOf(classes);
         return {
           used: source.served.length > 0 ? [...ingress.ports, ...ofGateways] : ofGateways,
           web: ingress.ports,
           hostOwners: Array.from(claims.list(), ({ spec }) => spec.namespace),
-          yieldsTo: proxySettingsOf(classes).yieldsTo,
+          yieldsTo,
+          floating: address === undefined ? undefined : { address, service: floatingServiceKey },
         };
       },
     };

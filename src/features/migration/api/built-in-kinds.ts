@@ -122,11 +122,10 @@ export function* judgeService(service: Service): Iterable<Finding> {
   if (spec.loadBalancerIP) yield finding("FixedAddress", spec.loadBalancerIP);
   yield* judgeServiceLbLabels(service);
 
-  const { fixedAddress, sharedAddress, sharedAddressNamespaces } = thirdPartyKeys;
-  const honored: readonly string[] = [...sharedAddress, sharedAddressNamespaces];
+  const { fixedAddress, addressPool, sharedAddress, sharedAddressNamespaces } = thirdPartyKeys;
+  const honored: readonly string[] = [...addressPool, ...sharedAddress, sharedAddressNamespaces];
   for (const name of annotationNamesOf(service, balancerAnnotation)) {
     if (fixedAddress.some((each) => each === name)) yield finding("FixedAddress", metadata.annotations![name]);
-    else if (name.endsWith("/address-pool")) yield finding("AddressPlacement", name);
     else if (!honored.includes(name) && !name.endsWith("/ip-allocated-from-pool"))
       yield finding("UnknownAnnotation", name);
   }

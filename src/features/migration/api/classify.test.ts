@@ -190,7 +190,6 @@ test.each<[string, string, ...OldObject[]]>([
   ["an operator's Deployment", "Recreated", deployment({}, {}, owned)],
   ["externalIPs", "ExternalIps", service({}, { externalIPs: ["192.0.2.1"] })],
   ["a fixed address", "FixedAddress", service({ "metallb.universe.tf/loadBalancerIPs": "192.0.2.1" })],
-  ["a named pool", "AddressPlacement!", service({ "metallb.io/address-pool": "lan" })],
   ["an unknown MetalLB annotation", "UnknownAnnotation", service({ "metallb.io/new": "1" })],
   ["a MetalLB pool", "AddressPool", pool()],
   ["a reserved pool", "AddressPool AddressPlacement!", pool({ autoAssign: false })],

@@ -28,7 +28,6 @@ export const migrationProblemDefinitions = {
   ServiceAnnotationIgnored: {
     severity: "warning",
     what: "kubun ignores the Service's annotation {annotation}.",
-    remedy:
-      "Remove it. To choose an address, set metallb.io/loadBalancerIPs. For an HTTPS backend, set nginx.ingress.kubernetes.io/backend-protocol on the Ingress.",
+    remedy: "Remove it. For an HTTPS backend, set nginx.ingress.kubernetes.io/backend-protocol on the Ingress.",
   },
 } satisfies Record<string, ProblemDefinition>;

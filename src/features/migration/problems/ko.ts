@@ -23,6 +23,6 @@ export const migrationProblemsKorean: Readonly<Record<keyof typeof migrationProb
   ServiceAnnotationIgnored: {
     what: "kubun은 서비스의 {annotation} 어노테이션을 무시합니다.",
     remedy:
-      "어노테이션을 제거하세요. 주소를 고르려면 metallb.io/loadBalancerIPs를 지정하세요. HTTPS 백엔드라면 인그레스에 nginx.ingress.kubernetes.io/backend-protocol을 지정하세요.",
+      "어노테이션을 제거하세요. HTTPS 백엔드라면 인그레스에 nginx.ingress.kubernetes.io/backend-protocol을 지정하세요.",
   },
 };

@@ -32,7 +32,6 @@ export function* addOnProblems(state: IngressState, context: RuleContext): Itera
   for (const service of state.services ?? []) {
     const { metadata } = service;
     const annotation = Object.keys(metadata.annotations ?? {}).find((name) => {
-      if (/^metallb\.(io|universe\.tf)\/address-pool$/.test(name)) return isMissing(isMetalLb);
       if (!name.startsWith("traefik.ingress.kubernetes.io/service.")) return false;
       return (builtInBackends ??= backendsWithoutTraefik(state, isMissing(isTraefik))).has(keyOf(service));
     });

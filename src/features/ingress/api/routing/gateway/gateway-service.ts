@@ -82,6 +82,7 @@ export function newGatewayService(
 
 const addressAnnotations: readonly string[] = [
   ...thirdPartyKeys.fixedAddress,
+  ...thirdPartyKeys.addressPool,
   ...thirdPartyKeys.sharedAddress,
   thirdPartyKeys.sharedAddressNamespaces,
 ];
