@@ -40,7 +40,8 @@ async function setUp() {
     async submit(change: OrderEdit) {
       const order = JSON.parse(atob(lastOrder));
       change(order);
-      const [name, text] = [`by-hand-${++count}`, JSON.stringify(order)];
+      const name = `by-hand-${++count}`;
+      const text = JSON.stringify(order);
       await client.create(secrets, {
         metadata: { namespace, name: orderPartName(name, 0) },
         stringData: { order: text },
@@ -153,6 +154,22 @@ test.each([
     await admin(`${compose} up --wait`);
   },
 );
+
+test.each([
+  ["DATABASE", "postgres://app:S3cret@db/app", "stored"],
+  ["DB_USER", "S3cret", "stored"],
+  ["WEBHOOK_PATH", "/ping/S3cret", "local"],
+])("a health check does not show %s=%s, which is %s", async (name, value, place) => {
+  const { namespace, compose, write, admin } = await setUp();
+  await write(`services: {web: {image: app, healthcheck: {test: [CMD, "true", "\${${name}}"]}}}`);
+  const envFile = join(testDirectory(), "local.env");
+  await Bun.write(envFile, place === "local" ? `${name}=${value}` : "");
+  if (place === "stored") await admin(`${compose} env set ${name}=${value}`);
+  await admin(`${compose} --env-file ${envFile} up -d`);
+  const visible = await Promise.all([deployments, configMaps].map((kind) => cluster.client.list(kind, { namespace })));
+  expect(JSON.stringify(visible)).toContain("exec true");
+  expect(JSON.stringify(visible)).not.toContain("S3cret");
+});
 
 test("an administrator's automatic rollback does not revive a tenant's project", async () => {
   const { namespace, compose, write, ed, admin } = await setUp();

@@ -58,6 +58,7 @@ export interface ConversionContext {
   readonly paths: ProjectPaths;
   readonly environment: Environment;
   readonly templates: LoadedProject["templates"];
+  readonly isStored: (variable: string) => boolean;
   readonly files: ProjectFileSystem;
   readonly target: TargetCluster;
   readonly notes: Diagnostics;

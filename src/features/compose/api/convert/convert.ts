@@ -22,6 +22,7 @@ import { needsRecreateStrategy, type Workload, workloadOf } from "./workload.ts"
 import type { ConvertedMount } from "./mounts.ts";
 import { type HostCheckout, hostCheckoutOf } from "./bind-mounts.ts";
 import { warnOfHostAccess } from "./host-access.ts";
+import { isStoredIn } from "../load/stored-uses.ts";
 
 export interface ConvertedProject extends Pick<LoadedProject, "hasStoredHosts" | "variableAuthors" | "blanks"> {
   readonly project: Project;
@@ -63,7 +64,18 @@ export function convertProject(
 ): ConvertedProject {
   const { project, directory, paths, environment, templates, disabled } = loaded;
   const notes = new Diagnostics(loaded.locate, new Set(loaded.warnings));
-  const context: ConversionContext = { project, directory, paths, environment, templates, files, target, notes };
+  const isStored = (name: string) => isStoredIn(loaded, name) || Object.hasOwn(loaded.variableAuthors ?? {}, name);
+  const context: ConversionContext = {
+    project,
+    directory,
+    paths,
+    environment,
+    templates,
+    isStored,
+    files,
+    target,
+    notes,
+  };
   checkKeySupport(project, notes);
   const contexts = Object.keys(project.services).map((name) => serviceContextOf(context, name));
   if (contexts.length === 0)

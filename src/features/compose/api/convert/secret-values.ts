@@ -36,11 +36,19 @@ export class SecretValues {
     return ["/bin/sh", "-c", ...this.#hide([script], (name) => `eval "$${name}"`, String), ...rest];
   }
 
-  /** For a probe or hook. Only a shell can expand a variable there, which an image may lack, so ports and names stay. */
+  /**
+   * For a probe or hook. Only a shell can expand a variable there, which an image may lack. So a port or a name stays, if
+   * it is a number or a plain word, and is not stored.
+   */
   executed(words: readonly string[]): string[] {
-    const template = this.#context.templates.get(JSON.stringify(words)) ?? [];
-    const names = template.flatMap((word) => [...word.replaceAll("$$", "").matchAll(/\$\{?(\w+)/g)]);
-    if (names.every(([, name]) => /(^|_)(PORT|HOST|USER|NAME|DB|DATABASE|PATH)$/i.test(name!))) return [...words];
+    const { templates, isStored } = this.#context;
+    const template = templates.get(JSON.stringify(words)) ?? words;
+    const variables = template === words ? "" : template.join(" ").replaceAll("$$", "");
+    const names = Array.from(variables.matchAll(/\$\{?(\w+)/g), ([, name]) => name!);
+    const isPublic = (name: string) => /(^|_)(PORT|HOST|USER|NAME|DB|DATABASE|PATH)$/i.test(name) && !isStored(name);
+    const symbolsOf = (text: string) => text.replaceAll(/[\w.$-]/g, "");
+    const isPlain = symbolsOf(variables.replaceAll(/\$\{[^}]*\}/g, "")) === symbolsOf(words.join(" "));
+    if (names.length === 0 || (isPlain && names.every(isPublic))) return [...words];
     return ["/bin/sh", "-c", `exec ${this.#hide(words, (name) => `"$${name}"`, shellQuoteIfNeeded).join(" ")}`];
   }
 
