@@ -22,11 +22,13 @@ import {
   splitProxyPath,
 } from "./proxy-target.ts";
 import type { ProxyTargetName } from "./proxy-target.ts";
-import { withSandboxCsp } from "./sandbox.ts";
+import { sandboxed } from "./sandbox.ts";
 import { admitVirtualObject, type ResourceRequest } from "../request.ts";
 
 export async function handleProxy(request: ResourceRequest, subresource: Subresource): Promise<Response> {
-  return withSandboxCsp(await forward(request, subresource), request.context);
+  const { context, definition } = request;
+  const response = await forward(request, subresource);
+  return sandboxed(response, context, splitProxyPath(context.url.pathname, definition.plural).own);
 }
 
 async function forward(request: ResourceRequest, { kind }: Subresource): Promise<Response> {
