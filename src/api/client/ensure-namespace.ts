@@ -1,5 +1,5 @@
 /** The profile of every namespace that kubun creates (docs/internals/security.md#namespace-grants). */
-import { isReason, parseQuantity, quantityValue } from "#api/index.ts";
+import { forbiddingQuotas, isReason, parseQuantity, quantityValue } from "#api/index.ts";
 import { administratorsOnlyLabel, hasGrant, podSecurityEnforceLabel, storeQuotaAnnotation } from "#api/kubun/index.ts";
 import type { ResourceQuotaSpec, ScopedResourceSelectorRequirement } from "#api/types/core.v1.ts";
 import { undefinedIfNotFound } from "./if-found.ts";
@@ -29,12 +29,12 @@ const forbidding = (scope: ScopedResourceSelectorRequirement): ResourceQuotaSpec
 
 /** By name. Only counts, because a quota for CPU or memory would reject pods without requests. */
 const quotas = {
-  "kubun-system-priority": forbidding({
+  [forbiddingQuotas.priority]: forbidding({
     scopeName: "PriorityClass",
     operator: "In",
     values: ["system-cluster-critical", "system-node-critical"],
   }),
-  "kubun-cross-namespace-affinity": forbidding({ scopeName: "CrossNamespacePodAffinity", operator: "Exists" }),
+  [forbiddingQuotas.affinity]: forbidding({ scopeName: "CrossNamespacePodAffinity", operator: "Exists" }),
   [countsName]: {
     hard: {
       pods: String(podsMax),

@@ -50,8 +50,11 @@ export const mayGrantWrites = ({ roleRef }: Pick<RoleBinding, "roleRef">): boole
 
 export const podSecurityEnforceLabel = "pod-security.kubernetes.io/enforce";
 
-/** On a Namespace: the share of `--store-quota` that its objects may take, such as `25%`. */
+/** On a Namespace: the share of `--store-quota` that its objects may take, such as `25%` or `100Mi`. */
 export const storeQuotaAnnotation = "kubun.dev/store-quota";
+
+/** On a Namespace: the size that its images may take in the registry. */
+export const imageQuotaAnnotation = "kubun.dev/image-quota";
 
 /** Returns the command with which an administrator sets a namespace's label. */
 export const formatLabelCommand = (namespace: string, label: string, value = "true"): string =>

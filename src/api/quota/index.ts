@@ -8,7 +8,7 @@ import { equalJson } from "#lib/base/index.ts";
 import { qualifiedResource } from "../meta/status.ts";
 import { parseQuantity, type Quantity, quantityFromValue, quantityValue } from "../meta/quantity.ts";
 import type { Draft, KubeObject } from "../meta/object.ts";
-import type { PersistentVolumeClaim, Pod, ResourceQuota, ResourceQuotaSpec, Service } from "../types/core.v1.ts";
+import type { PersistentVolumeClaim, Pod, ResourceQuota, Service } from "../types/core.v1.ts";
 import type { ResourceClaim } from "../types/resource.v1.ts";
 import {
   addAmounts,
@@ -23,7 +23,7 @@ import {
   withoutZeroAmounts,
 } from "./amounts.ts";
 import { missingPodQuotaResources, podResourceAmounts, podUsage } from "./pod-usage.ts";
-import { matchesQuotaScopes } from "./scopes.ts";
+import { forbiddenBy, quotaApplies } from "./scopes.ts";
 import { deviceClassSuffix, deviceGroup, type DeviceLookup, deviceUsage } from "./device-usage.ts";
 
 export {
@@ -36,7 +36,7 @@ export {
 } from "./amounts.ts";
 export type { DeviceLookup } from "./device-usage.ts";
 export { podResourceAmounts } from "./pod-usage.ts";
-export { matchesQuotaScopes, quotaScopesOf } from "./scopes.ts";
+export { forbiddingQuotas, matchesQuotaScopes, quotaScopesOf } from "./scopes.ts";
 
 export interface CountedObject {
   readonly group: string;
@@ -129,13 +129,9 @@ export function objectCountResourceName(name: string): { readonly group: string;
 }
 
 /** Returns what the object uses of the quota. The result is empty if the quota does not apply to the object. */
-export function usageInQuota(
-  spec: ResourceQuotaSpec | undefined,
-  counted: CountedObject,
-  nowMs: number,
-): ResourceAmounts {
-  if (!matchesQuotaScopes(spec ?? {}, counted)) return new Map();
-  return maskAmounts(objectUsageOf(counted, nowMs), parseAmounts(spec?.hard));
+export function usageInQuota(quota: Draft<ResourceQuota>, counted: CountedObject, nowMs: number): ResourceAmounts {
+  if (!quotaApplies(quota, counted)) return new Map();
+  return maskAmounts(objectUsageOf(counted, nowMs), parseAmounts(quota.spec?.hard));
 }
 
 export interface QuotaRequest {
@@ -151,14 +147,15 @@ export type QuotaResult =
   | { readonly type: "refused"; readonly why: string };
 
 /** Checks whether a write exceeds the quota, and returns the new usage. */
-export function checkQuota({ metadata, spec, status }: Draft<ResourceQuota>, request: QuotaRequest): QuotaResult {
+export function checkQuota(quota: Draft<ResourceQuota>, request: QuotaRequest): QuotaResult {
+  const { metadata, status } = quota;
   const { counted, old, nowMs } = request;
-  if (!matchesQuotaScopes(spec ?? {}, counted)) return { type: "notApplicable" };
+  if (!quotaApplies(quota, counted)) return { type: "notApplicable" };
   const hard = parseAmounts(status?.hard);
   const concerned = new Set([...hard.keys()].filter((name) => appliesToKind(counted, name)));
   if (concerned.size === 0) return { type: "notApplicable" };
   // An update that moves an object into the scope of the quota is charged like a new object.
-  const charged = old && matchesQuotaScopes(spec ?? {}, { ...counted, object: old }) ? old : undefined;
+  const charged = old && quotaApplies(quota, { ...counted, object: old }) ? old : undefined;
   const pod = counted.group === "" && counted.plural === "pods" ? (counted.object as Draft<Pod>) : undefined;
   const setsPodAmounts = pod !== undefined && (charged === undefined || isResized(pod, charged as Draft<Pod>));
   const missing = setsPodAmounts ? missingPodQuotaResources(pod, concerned) : undefined;
@@ -186,7 +183,9 @@ export function checkQuota({ metadata, spec, status }: Draft<ResourceQuota>, req
   if (exceeded.size === 0) return { type: "fits", used: next };
   const text = (amounts: ResourceAmounts) => describeResourceAmounts(maskAmounts(amounts, exceeded));
   const why = `exceeded quota: ${metadata.name}, requested: ${text(requested)}, used: ${text(used)}, limited: ${text(hard)}`;
-  return { type: "refused", why };
+  const forbidden = forbiddenBy.get(metadata.name!);
+  const remedy = `; this namespace forbids ${forbidden}. Remove that, or have an administrator delete the ResourceQuota`;
+  return { type: "refused", why: forbidden === undefined ? why : why + remedy };
 }
 
 const isResized = (pod: Draft<Pod>, old: Draft<Pod>): boolean =>

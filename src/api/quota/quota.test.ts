@@ -174,7 +174,7 @@ describe("quota scopes", () => {
     [{ scopes: ["BestEffort"] }, service({ type: "ClusterIP" }), false],
   ])("%p counts only matching objects", (spec, counted, expected) => {
     const hard = { pods: "9", services: "9" };
-    expect(usageInQuota({ ...spec, hard }, counted, nowMs).size > 0).toBe(expected);
+    expect(usageInQuota({ metadata: {}, spec: { ...spec, hard } }, counted, nowMs).size > 0).toBe(expected);
   });
 });
 
@@ -302,7 +302,11 @@ test.each([
 ] as const)("the VolumeAttributesClass scope operator %s uses only a PVC's classes", (operator, counted, count) => {
   const matchExpressions = [{ scopeName: "VolumeAttributesClass" as const, operator, values: ["fast"] }];
   expect(
-    usageInQuota({ hard: { persistentvolumeclaims: "1" }, scopeSelector: { matchExpressions } }, counted, nowMs).size,
+    usageInQuota(
+      { metadata: {}, spec: { hard: { persistentvolumeclaims: "1" }, scopeSelector: { matchExpressions } } },
+      counted,
+      nowMs,
+    ).size,
   ).toBe(count);
 });
 

@@ -3,6 +3,7 @@ import { qosClass } from "../kinds/core/v1/pod/resources.ts";
 import type {
   PersistentVolumeClaim,
   Pod,
+  ResourceQuota,
   ResourceQuotaSpec,
   ScopedResourceSelectorRequirement,
 } from "../types/core.v1.ts";
@@ -19,6 +20,27 @@ export function matchesQuotaScopes(
   if (of.plural === "pods") return requirements.every((each) => podMatches(of.object as Draft<Pod>, each));
   if (of.plural !== "persistentvolumeclaims") return false;
   return requirements.every((each) => claimMatches(of.object as Draft<PersistentVolumeClaim>, each));
+}
+
+/** The quotas with which kubun forbids something in the namespaces that it creates. */
+export const forbiddingQuotas = {
+  priority: "kubun-system-priority",
+  affinity: "kubun-cross-namespace-affinity",
+} as const;
+
+export const forbiddenBy: ReadonlyMap<string, string> = new Map([
+  [forbiddingQuotas.priority, "a priorityClassName that begins with system-"],
+  [forbiddingQuotas.affinity, "pod affinity with namespaceSelector or other namespaces"],
+]);
+
+/** Kubernetes counts any list of namespaces as crossing them. kubun's own quota allows a list of the pod's namespace. */
+export function quotaApplies(
+  { metadata, spec = {} }: Draft<ResourceQuota>,
+  of: Parameters<typeof matchesQuotaScopes>[1],
+): boolean {
+  if (!matchesQuotaScopes(spec, of)) return false;
+  if (metadata.name !== forbiddingQuotas.affinity || of.plural !== "pods") return true;
+  return usesOtherNamespaces((of.object as Draft<Pod>).spec, metadata.namespace);
 }
 
 export const quotaScopesOf = (spec: ResourceQuotaSpec): ScopedResourceSelectorRequirement[] => [
@@ -78,10 +100,11 @@ function selects({ operator, values = [] }: ScopedResourceSelectorRequirement, n
   }
 }
 
-function usesOtherNamespaces({ affinity }: NonNullable<Draft<Pod>["spec"]>): boolean {
+function usesOtherNamespaces(spec: Draft<Pod>["spec"], own?: string): boolean {
+  const affinity = spec?.affinity;
   const all = [affinity?.podAffinity, affinity?.podAntiAffinity].flatMap((each) => [
     ...(each?.requiredDuringSchedulingIgnoredDuringExecution ?? []),
     ...(each?.preferredDuringSchedulingIgnoredDuringExecution ?? []).map(({ podAffinityTerm }) => podAffinityTerm),
   ]);
-  return all.some((term) => (term.namespaces ?? []).length > 0 || term.namespaceSelector !== undefined);
+  return all.some((term) => term.namespaces?.some((name) => name !== own) || term.namespaceSelector !== undefined);
 }

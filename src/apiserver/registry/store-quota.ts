@@ -3,7 +3,7 @@
  * so without a limit one user could crash all servers at once. Deletions and changes that add no bytes are always
  * allowed.
  */
-import { type ApiError, forbidden, type ResourceDefinition } from "#api/index.ts";
+import { type ApiError, forbidden, type ResourceDefinition, storageBytes } from "#api/index.ts";
 import { storeQuotaAnnotation } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import { resourceName } from "./keys.ts";
@@ -34,6 +34,13 @@ const warningShare = 0.8;
 const reserveShare = 1.2;
 const littleBytes = 4 * 1024;
 const systemNamespaces: ReadonlySet<string> = new Set(["kube-system", "kube-node-lease"]);
+
+/** Returns the bytes for a percentage of `totalBytes` or for a size, or undefined if the text is neither. */
+export function parseStoreShare(text: string, totalBytes: number): number | undefined {
+  if (/^\d+(\.\d+)?%$/.test(text)) return (totalBytes * Number.parseFloat(text)) / 100;
+  // A bare number is more likely a percentage than bytes.
+  return /^\d+(\.\d+)?([kMGT]|[KMGT]i)$/.test(text) ? storageBytes({ storage: text }) : undefined;
+}
 
 export class StoreQuota {
   readonly #options: StoreQuotaOptions;
@@ -82,16 +89,16 @@ export class StoreQuota {
     }
   }
 
-  /** A share that is not a percentage allows nothing. */
+  /** An invalid share, which admission refuses, allows nothing. */
   #checkShare(growth: StoreQuotaRequest, added: number, share: string): void {
     const { bytesMax, usageIn } = this.#options;
     const { definition, namespace, name } = growth;
     const usedBytes = usageIn(namespace) + (this.#pendingBytes.get(namespace) ?? 0);
-    const shareBytes = /^\d+(\.\d+)?%$/.test(share) ? (bytesMax * Number.parseFloat(share)) / 100 : 0;
+    const shareBytes = parseStoreShare(share, bytesMax) ?? 0;
     if (usedBytes + added <= shareBytes * (mayUseReserve(growth, added) ? reserveShare : 1)) return;
     const reason =
       `the namespace ${namespace} would exceed its share of the store, ${mebibytes(shareBytes)} MiB; delete objects, ` +
-      `or ask an administrator to raise the percentage in the namespace's annotation ${storeQuotaAnnotation}`;
+      `or ask an administrator to raise the namespace's annotation ${storeQuotaAnnotation}`;
     throw forbidden(resourceName(definition), name, reason);
   }
 

@@ -148,7 +148,27 @@ test("a tenant's pods neither preempt nor repel those of other namespaces, and l
   const terms = [{ namespaces: ["shop"], labelSelector: {}, topologyKey: "kubernetes.io/hostname" }];
   const affinity = { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: terms } };
   await expect(create({ priorityClassName: "system-node-critical" })).rejects.toThrow("kubun-system-priority");
-  await expect(create({ affinity })).rejects.toThrow("kubun-cross-namespace-affinity");
-  for (let count = 1; count < 73; count++) await create({});
+  await expect(create({ affinity })).rejects.toThrow("this namespace forbids pod affinity with namespaceSelector");
+  terms[0]!.namespaces = ["guest"];
+  await create({ affinity });
+  for (let count = 2; count < 73; count++) await create({});
   await expect(create({})).rejects.toThrow("exceeded quota: kubun,");
+});
+
+test.each([
+  ["store-quota", "100Mi", "25"],
+  ["image-quota", "2Gi", "2 GB"],
+  ["deletion-retention", "3d", "never"],
+])("a namespace's %s takes %s, and refuses %s", async (name, valid, invalid) => {
+  const annotate = (text: string) =>
+    cluster.client.patch(
+      resourceReferences.namespaces,
+      { name },
+      { metadata: { annotations: { [`kubun.dev/${name}`]: text } } },
+      { type: "merge" },
+    );
+  await agent(`create namespace ${name}`);
+  await expect(annotate(invalid)).rejects.toThrow(`the annotation kubun.dev/${name} must be`);
+  await annotate(valid);
+  await agent(`create configmap fits -n ${name}`);
 });

@@ -47,14 +47,15 @@ export function quotaCountsKind({ spec }: ResourceQuota, kind: QuotaTrackedKind)
  * Returns undefined if the status is up to date. The resources of `unlisted` kinds keep their previous usage, if any.
  */
 export function planQuotaStatus(
-  { spec, status }: ResourceQuota,
+  quota: ResourceQuota,
   objects: readonly CountedObject[],
   nowMs: number,
   unlisted: readonly QuotaTrackedKind[] = [],
 ): ResourceQuotaStatus | undefined {
+  const { spec, status } = quota;
   const hard = spec?.hard ?? {};
   const nothing: ResourceAmounts = parseAmounts(Object.fromEntries(Object.keys(hard).map((name) => [name, "0"])));
-  const used = objects.reduce((sum, counted) => addAmounts(sum, usageInQuota(spec, counted, nowMs)), nothing);
+  const used = objects.reduce((sum, counted) => addAmounts(sum, usageInQuota(quota, counted, nowMs)), nothing);
   const isUnknown = (name: string) => unlisted.some((kind) => appliesToKind(kind, name));
   const kept = [...parseAmounts(status?.used)].filter(([name]) => used.has(name) && isUnknown(name));
   const next = { hard, used: formatAmounts(new Map([...kept, ...[...used].filter(([name]) => !isUnknown(name))])) };

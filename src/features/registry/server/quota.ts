@@ -1,13 +1,12 @@
 /** Limits the disk space that a namespace's images take. Pure. */
 import * as v from "valibot";
 import { type ClusterImage, type Draft, storageBytes } from "#api/index.ts";
+import { imageQuotaAnnotation } from "#api/kubun/index.ts";
 import type { Namespace } from "#api/types/core.v1.ts";
 import { formatBytes } from "#lib/base/index.ts";
 import { dictionary, tryDecodeJson } from "#lib/base/schema/index.ts";
 import { RegistryError } from "./errors.ts";
 
-/** On a Namespace, which its own users cannot change: a quantity such as `20Gi`. */
-export const imageQuotaAnnotation = "kubun.dev/image-quota";
 /** On a ClusterImage: bytes by digest, as JSON, so that a layer that several images share counts once. */
 export const blobSizesAnnotation = "kubun.dev/blob-sizes";
 
