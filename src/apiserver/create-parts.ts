@@ -167,6 +167,7 @@ export function createApiServerDependencies(options: ApiServerOptions): ApiServe
     fieldOwners,
     admission,
     authorizer,
+    roles,
     tokens,
     access,
     metrics,

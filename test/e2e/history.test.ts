@@ -55,6 +55,20 @@ describe.skipIf(cannotRun(skipReason))("history", () => {
     );
   });
 
+  test("a purge deletes the earlier versions of one object, also a second time", async () => {
+    await cluster.must(["create", "secret", "generic", "key", "--from-literal=a=1"]);
+    const countOf = async (object: string) => JSON.parse(await agent("history", "list", object, "-o", "json")).length;
+    for (const value of ["2", "3"]) {
+      await cluster.must(["patch", "secret", "key", "-p", JSON.stringify({ stringData: { a: value } })]);
+      expect(await countOf("secret/key")).toBe(2);
+      await agent("history", "purge", "secret/key", "--yes");
+      expect(await countOf("secret/key")).toBe(1);
+    }
+    expect(await countOf("deploy/web")).toBeGreaterThan(1);
+    await agent("history", "purge", "deploy/web", "--yes");
+    expect((await cluster.cli(["history", "list", "deploy/web"])).stderr).toContain("not found");
+  });
+
   test("diff and blame show an object's changes", async () => {
     await cluster.must(["create", "configmap", "c", "--from-literal=a=1", "--from-literal=b=1"]);
     await cluster.must(["patch", "configmap", "c", "-p", '{"data":{"b":"2"}}']);

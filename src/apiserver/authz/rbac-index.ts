@@ -23,6 +23,8 @@ export interface RbacGrant {
   readonly roleKind: string;
   readonly roleName: string;
   readonly subject: Subject;
+  /** Of the binding's last change. */
+  readonly revision: number;
 }
 
 /** A user's rules in a namespace, cluster-wide rules first. `problems` lists missing roles. */
@@ -36,6 +38,7 @@ const heldRuleBytes = 40;
 export class RbacIndex {
   /** The key is `<namespace>/<name>`. ClusterRoles have no namespace. */
   readonly #roles = new Map<string, readonly PolicyRule[]>();
+  readonly #roleRevisions = new Map<string, number>();
   readonly #bindings = new Map<string, readonly RbacGrant[]>();
   /** Grants by subject, then by binding namespace. */
   readonly #bySubject = new Map<string, Map<string, Set<RbacGrant>>>();
@@ -56,12 +59,14 @@ export class RbacIndex {
   #lastOfUser = new WeakMap<UserInfo, { readonly namespace: string; readonly effectiveRules: EffectiveRules }>();
 
   setRole({ metadata, rules = [] }: Draft<Role> | Draft<ClusterRole>): void {
-    this.#roles.set(`${metadata.namespace ?? ""}/${metadata.name}`, rules);
+    const key = `${metadata.namespace ?? ""}/${metadata.name}`;
+    this.#roles.set(key, rules);
+    this.#roleRevisions.set(key, revisionOf({ metadata }));
     this.#forget();
   }
 
   deleteRole(of: { readonly namespace: string; readonly name: string }): void {
-    this.#roles.delete(`${of.namespace}/${of.name}`);
+    for (const map of [this.#roles, this.#roleRevisions]) map.delete(`${of.namespace}/${of.name}`);
     this.#forget();
   }
 
@@ -70,7 +75,7 @@ export class RbacIndex {
     this.deleteBinding({ namespace, name });
     const { kind: roleKind, name: roleName } = binding.roleRef;
     const grants = (binding.subjects ?? []).map((subject): RbacGrant => {
-      return { namespace, bindingName: name, roleKind, roleName, subject };
+      return { namespace, bindingName: name, roleKind, roleName, subject, revision: revisionOf(binding) };
     });
     this.#bindings.set(`${namespace}/${name}`, grants);
     for (const grant of grants) this.#grantsOf(subjectKey(grant), namespace).add(grant);
@@ -92,6 +97,7 @@ export class RbacIndex {
 
   clear(): void {
     this.#roles.clear();
+    this.#roleRevisions.clear();
     this.#bindings.clear();
     this.#bySubject.clear();
     this.#forget();
@@ -100,6 +106,14 @@ export class RbacIndex {
   /** Returns undefined when there is no such role. */
   rulesOf(ref: { readonly kind: string; readonly namespace: string; readonly name: string }) {
     return this.#roles.get(`${ref.kind === "Role" ? ref.namespace : ""}/${ref.name}`);
+  }
+
+  /** Returns the revision since which neither the grant's binding nor its role has changed. */
+  unchangedSince({ revision, roleKind, namespace, roleName }: RbacGrant): number {
+    return Math.max(
+      revision,
+      this.#roleRevisions.get(`${roleKind === "Role" ? namespace : ""}/${roleName}`) ?? Infinity,
+    );
   }
 
   /** Returns cluster-wide rules and, unless `namespace` is empty, those of the namespace. */
@@ -140,6 +154,9 @@ export class RbacIndex {
     return grants;
   }
 }
+
+const revisionOf = ({ metadata }: Pick<Draft<Role>, "metadata">): number =>
+  Number(metadata.resourceVersion ?? Infinity);
 
 const userKey = (name: string): string => `user ${name}`;
 const groupKey = (name: string): string => `group ${name}`;

@@ -23,6 +23,7 @@ import type { FieldOwners } from "../registry/field-owners.ts";
 import type { DisruptionBudgets } from "../registry/lifecycle/disruption-budgets.ts";
 import type { Registry } from "../registry/registry.ts";
 import type { TemplateCache } from "../registry/shortcuts/template-cache.ts";
+import type { RbacIndex } from "../authz/rbac-index.ts";
 import type { StoreQuota } from "../registry/store-quota.ts";
 import type { ApiScheme } from "../registry/scheme.ts";
 import type { UsageReader } from "../resource-metrics/usage-reader.ts";
@@ -44,6 +45,7 @@ export interface ApiServerDependencies {
   readonly messages: ProtobufMessageCache;
   readonly metrics: ApiServerMetrics;
   readonly authorizer: Authorizer;
+  readonly roles: RbacIndex;
   /** `access.tokens` authenticates all bearer tokens. */
   readonly access: AuthChain;
   readonly staticDirectories: StaticManifestDirectories;

@@ -150,9 +150,11 @@ test("a tenant cannot read the history of an earlier namespace with the same nam
   const rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/reused/rolebindings";
   await api.call("POST", rbac, {
     ...namespace,
-    roleRef: { kind: "ClusterRole", name: "cluster-admin" },
+    roleRef: { kind: "Role", name: "reused" },
     subjects: [{ kind: "User", name: "tenant" }],
   });
+  const rules = [{ apiGroups: [""], resources: ["configmaps"], verbs: ["get", "list", "history"] }];
+  await api.call("POST", rbac.replace("rolebindings", "roles"), { ...namespace, rules });
   const tenant = { headers: { "impersonate-user": "tenant" } };
   for (const query of ["/c?history=true", "/c?at=AT", "?at=AT"]) {
     const read = async (at: string, as = {}) =>
@@ -161,4 +163,48 @@ test("a tenant cannot read the history of an earlier namespace with the same nam
     expect(await read(before, tenant)).not.toContain("former");
     expect(await read(after, tenant)).toContain("present");
   }
+});
+
+describe("a password that was removed", () => {
+  const rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
+  const path = `${defaultConfigMapsPath}/settings`;
+  const set = async (password: string) => versionOf(await api.call("PATCH", path, { data: { password } }, mergePatch));
+  async function bind(kind: string, name: string, verbs: readonly string[]): Promise<void> {
+    await api.call("POST", `${rbac}/roles`, {
+      metadata: { name },
+      rules: [{ apiGroups: [""], resources: ["configmaps"], verbs }],
+    });
+    await api.call("POST", `${rbac}/rolebindings`, {
+      metadata: { name },
+      roleRef: { kind: "Role", name },
+      subjects: [{ kind, name }],
+    });
+  }
+
+  test("is hidden from whoever got access later, and from everyone after a purge", async () => {
+    await bind("User", "early", ["get", "list"]);
+    await api.call("POST", defaultConfigMapsPath, configMap("settings"));
+    const revisions = [await set("first-password"), await set("second-password")];
+    await bind("User", "late", ["*"]);
+    await bind("Group", "team", ["get", "list"]);
+    await bind("Group", "auditors", ["get", "list", "history"]);
+    revisions.push(await set("third-password"));
+    const visibleTo = async (user: string, group = "system:authenticated") => {
+      const paths = [
+        `${path}?history=true`,
+        ...revisions.flatMap((at) => [`${path}?at=${at}`, `${defaultConfigMapsPath}?at=${at}`]),
+      ];
+      const headers = { "impersonate-user": user, "impersonate-group": group };
+      const answers = await Promise.all(paths.map((each) => api.call("GET", each, undefined, { headers })));
+      return [...new Set(answers.flatMap(({ text }) => text.match(/\w+(?=-password)/g) ?? []))].sort().join();
+    };
+    expect(await visibleTo("early")).toBe("first,second,third");
+    expect(await visibleTo("late")).toBe("second,third");
+    expect(await visibleTo("anyone", "team")).toBe("third");
+    expect(await visibleTo("anyone", "auditors")).toBe("first,second,third");
+
+    const name = `history-purge.${Bun.SHA256.hash("/registry/configmaps/default/settings", "hex")}`;
+    await api.call("POST", "/api/v1/namespaces/kube-system/configmaps", configMap(name));
+    expect(await visibleTo("root", "system:masters")).toBe("third");
+  });
 });

@@ -1,9 +1,11 @@
 /**
- * Reads from history: `?at=<revision or time>` on get and list, and `?history` on one object. Requires the same
- * permission as reading the current object.
+ * Reads from history: `?at=<revision or time>` on get and list, and `?history` on one object. Requires the
+ * permission to read the current object, and reaches back only as far as that permission does.
  */
 import { badRequest, formatMicroTime, notFound, serviceUnavailable } from "#api/index.ts";
-import type { TimestampedRevision, History, PointInTime } from "#store/mvcc/index.ts";
+import { type History, HistoryError, type PointInTime, type TimestampedRevision } from "#store/mvcc/index.ts";
+import { everything } from "../../admission/plugins/namespace-grants.ts";
+import { accessRevisionOf } from "../../authz/history-access.ts";
 import { queryParametersOf } from "../../context.ts";
 import { checkReadable } from "#apiserver/encryption/index.ts";
 import { mapHistoryErrors } from "../../registry/errors.ts";
@@ -97,35 +99,57 @@ async function versions(request: ResourceRequest): Promise<Response> {
   return jsonResponse(context, { apiVersion: "kubun.dev/v1alpha1", kind: "ObjectHistory", metadata: {}, items });
 }
 
-/**
- * Hides what happened before the request's namespace was created, unless the user may read all namespaces. An earlier
- * namespace with this name may have belonged to another tenant.
- */
+/** Hides the versions that were replaced before the user got access. */
 async function visibleHistory(request: ResourceRequest): Promise<History> {
-  const {
-    parts,
-    context,
-    definition,
-    info: { verb, namespace, name },
-  } = request;
   const history = historyOf(request);
-  const { group, plural: resource } = definition;
-  const everywhere = { type: "resource", verb, group, resource, namespace: "", name } as const;
-  if (namespace === "" || (await parts.authorizer.authorize(context.user, everywhere)).allowed) return history;
+  const first = await firstVisibleRevision(request);
+  if (first === 0) return history;
+  return {
+    keeps: (key) => history.keeps(key),
+    async resolve(at) {
+      const moment = await history.resolve(at);
+      if (moment.revision >= first) return moment;
+      const oldest = first === Infinity ? undefined : await history.resolve({ revision: first });
+      throw new HistoryError(
+        "TooOld",
+        'the history from before your role was last changed needs the verb "history"',
+        oldest,
+      );
+    },
+    // A continue token names a revision of its own.
+    range: async (ask) =>
+      (ask.revision ?? 0) >= first
+        ? history.range(ask)
+        : { kvs: [], count: 0, more: false, revision: ask.revision ?? 0 },
+    async versions(ask) {
+      const all = await history.versions(ask);
+      return all.filter(
+        ({ revision, value }, index) =>
+          revision >= first || (value && (index === 0 || all[index - 1]!.revision > first)),
+      );
+    },
+  };
+}
+
+async function firstVisibleRevision({ parts, context: { user }, definition, info }: ResourceRequest): Promise<number> {
+  if ((await parts.authorizer.authorize(user, everything)).allowed) return 0;
+  const { verb, namespace, name } = info;
+  const attributes = {
+    type: "resource",
+    verb,
+    group: definition.group,
+    resource: definition.plural,
+    namespace,
+    name,
+  } as const;
+  const first = accessRevisionOf(parts.roles, user, attributes);
+  if (first > 0 || accessRevisionOf(parts.roles, user, { ...attributes, namespace: "" }) === 0) return first;
+  // An earlier namespace with this name may have belonged to another tenant.
   const namespaces = parts.versions.find({ group: "", version: "v1", resource: "namespaces" })!;
   const { kvs } = await parts.storage.range({
     key: objectKey(resourcePrefix(namespaces), { namespace: "", name: namespace }),
   });
-  const first = kvs[0]?.createRevision ?? Infinity;
-  return {
-    keeps: (key) => history.keeps(key),
-    resolve: (at) => history.resolve(at),
-    async range(ask) {
-      const found = await history.range(ask);
-      return (ask.revision ?? found.revision) >= first ? found : { ...found, kvs: [], count: 0, more: false };
-    },
-    versions: async (ask) => (await history.versions(ask)).filter(({ revision }) => revision >= first),
-  };
+  return kvs[0]?.createRevision ?? Infinity;
 }
 
 function historyOf({ parts: { history }, definition }: ResourceRequest): History {

@@ -27,6 +27,14 @@ export interface ArchivedChange {
   readonly value: Uint8Array | undefined;
 }
 
+/**
+ * Followed by the SHA-256 of a key. Writing this ConfigMap purges the key's history. It stays in the store, so that a
+ * server that was down obeys it too.
+ */
+const purgePrefix = "/registry/configmaps/kube-system/history-purge.";
+
+type PurgeRequest = Pick<ArchivedChange, "key" | "revision">;
+
 export interface ArchiveLimits {
   readonly ageMsMax: number;
   readonly bytesMax: number;
@@ -162,6 +170,7 @@ export class HistoryArchive {
     this.#db.transaction(() => {
       for (const change of changes) this.#add(change);
       for (const moment of moments) this.#note(moment);
+      this.#purge(changes.filter(({ key, value }) => value && key.startsWith(purgePrefix)));
     })();
   }
 
@@ -189,6 +198,8 @@ export class HistoryArchive {
       }
       this.#note(moment);
       this.#db.run("DELETE FROM listed");
+      const requests = "SELECT key, revision FROM keys WHERE key GLOB ? AND value IS NOT NULL";
+      this.#purge(this.#db.query<PurgeRequest, [string]>(requests).all(`${purgePrefix}*`));
     })();
   }
 
@@ -369,19 +380,31 @@ export class HistoryArchive {
       this.#sweptKey = undefined;
       return;
     }
-    this.#db.transaction(() => {
-      this.#db
-        .query(
-          `DELETE FROM older WHERE key > ?1 AND key <= ?2 AND revision <= ?3 AND (value IS NULL
+    this.#db.transaction(() => this.#deleteReplaced(from, to, floor))();
+    this.#sweptKey = to;
+  }
+
+  #deleteReplaced(from: number, to: number, floor: number): void {
+    this.#db
+      .query(
+        `DELETE FROM older WHERE key > ?1 AND key <= ?2 AND revision <= ?3 AND (value IS NULL
              OR (SELECT revision FROM keys WHERE id = older.key) <= ?3
              OR EXISTS (SELECT 1 FROM older n WHERE n.key = older.key AND n.revision > older.revision AND n.revision <= ?3))`,
-        )
-        .run(from, to, floor);
-      this.#db
-        .query("DELETE FROM keys WHERE id > ? AND id <= ? AND value IS NULL AND revision <= ?")
-        .run(from, to, floor);
-    })();
-    this.#sweptKey = to;
+      )
+      .run(from, to, floor);
+    this.#db
+      .query("DELETE FROM keys WHERE id > ? AND id <= ? AND value IS NULL AND revision <= ?")
+      .run(from, to, floor);
+  }
+
+  /** Deletes the versions that were replaced before each request. */
+  #purge(requests: readonly PurgeRequest[]): void {
+    if (requests.length === 0) return;
+    const revisions = new Map(requests.map(({ key, revision }) => [key.slice(purgePrefix.length), revision]));
+    for (const { id, key } of this.#db.query<{ id: number; key: string }, []>("SELECT id, key FROM keys").all()) {
+      const floor = revisions.get(Bun.SHA256.hash(key, "hex"));
+      if (floor !== undefined) this.#deleteReplaced(id - 1, id, floor);
+    }
   }
 
   /** Returns free pages of the file to the file system. */
