@@ -346,7 +346,7 @@ const filesWithIo: readonly string[] = [
   "lib/base/{io,quiet-world}.ts",
   "lib/base/encoding/crc32.ts",
   "lib/base/net/{proxy-option,reopen-listener}.ts",
-  "lib/base/os/{disk-reserve,files,host-memory,mirror,owner,run-program}.ts",
+  "lib/base/os/{disk-reserve,files,host-memory,mirror,owner,run-program,user-file}.ts",
   "lib/grpc/sockets/**",
   "lib/http/gzip.ts",
   "lib/http/sockets/**",

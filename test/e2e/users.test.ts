@@ -36,12 +36,17 @@ describe.skipIf(cannotRun(skipReason))("agent user", () => {
     const token = async (role: string) => (await n1.cli(["token", "create", "--role", role])).stdout.trim();
     await n2.join("127.0.0.1", await token("server"));
     await worker.join("127.0.0.1", await token("worker"));
-    const output = await agent("user add jane --role edit -n default --ttl 30d", { saveAs: "jane" });
-    await n1.must(["--kubeconfig", fileOf("jane"), "create", "configmap", "hello"]);
     await n1.must(["run", "old", "--image=example.com/x", "--privileged"]);
-    await agent(/root on every node.*\n {2}agent (.*)/.exec(output)![1]!);
-    const warnings = (await agent("user add jane --role edit -n default")).match(/Warning: .*\n.*/g);
-    expect(warnings).toEqual([expect.stringMatching(/by entering these pods.*\n {2}old: privileged/)]);
+    expect(await n1.cli("user add jane --role edit -n default".split(" "))).toMatchObject({
+      code: 1,
+      stdout: "",
+      stderr: expect.stringMatching(/by entering these pods.*\n {2}old: privileged/),
+    });
+    await n1.must(["delete", "pod", "old", "--force"]);
+    await agent("user add jane --role edit -n default --ttl 30d", { saveAs: "jane" });
+    await n1.must(["--kubeconfig", fileOf("jane"), "create", "configmap", "hello"]);
+    const privileged = ["--kubeconfig", fileOf("jane"), "run", "root", "--image=example.com/x", "--privileged"];
+    expect((await n1.kubectl(privileged)).stderr).toContain("violates PodSecurity");
     const { id } = (await list()).find(({ name }) => name === "jane")!;
     await eventually("the audit event", async () =>
       readFileSync(join(n1.dataDirectory, "audit/audit.log"), "utf8").includes(id),

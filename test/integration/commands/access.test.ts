@@ -97,7 +97,7 @@ transcript("user add prints a kubeconfig, and names the user's other roles", asy
   await run("user add jane --role view --kubeconfig $DIR/admin.kubeconfig");
 });
 
-transcript("user add warns about each way in which the user can become root", async () => {
+transcript("user add asks about each way in which the user can become root", async () => {
   reply(issued());
   await add(namespaces, "strict", { metadata: { labels: { "pod-security.kubernetes.io/enforce": "restricted" } } });
   await runEach("user add jane --role", [
@@ -105,13 +105,15 @@ transcript("user add warns about each way in which the user can become root", as
     "edit",
     "cluster-admin -n strict",
     "admin -n strict",
-    "edit -n default",
+    "edit -n kube-system",
+    "edit -n default --dry-run",
+    "edit -n kube-public",
+    "edit --yes",
   ]);
   await run("user add jane --role edit -n hidden", { "GET /api/v1/namespaces/hidden": refusal(403, "Forbidden") });
   await addPod("logs", "m1", "/var/log");
   await add(pods, "default/vpn", { spec: { hostNetwork: true, containers: [{ name: "app", image: "app" }] } });
-  for (const answer of ["n", "y", "not asked"])
-    await run("user add jane --role edit -n default", { answers: [answer] });
+  for (const answer of ["n", "y"]) await run("user add jane --role edit -n default", { answers: [answer] });
 });
 
 transcript("user revoke reports what it has revoked, and what remains", async () => {

@@ -137,7 +137,7 @@ test("an Ingress that lost its class is reported, unless another controller serv
   expect(await reports()).not.toContain("ClassMissing");
 });
 
-test("user add creates a missing namespace with Pod Security, and does not label an existing one", async () => {
+test("user add gives a missing namespace Pod Security, and an existing one too", async () => {
   // The simulated cluster issues no certificates.
   const transport = async (request: Request) =>
     request.url.endsWith(usersPath) ? apiErrorResponse(503, "ServiceUnavailable") : cluster.fetch(request);
@@ -145,5 +145,6 @@ test("user add creates a missing namespace with Pod Security, and does not label
     await agent(`user add ci --role edit -n ${name}`, 1, { transport });
     return (await cluster.client.get(namespaces, { name })).metadata.labels!["pod-security.kubernetes.io/enforce"];
   };
-  expect([await levelAfterAdding("fresh"), await levelAfterAdding("default")]).toEqual(["baseline", undefined]);
+  expect([await levelAfterAdding("fresh"), await levelAfterAdding("default")]).toEqual(["baseline", "baseline"]);
+  await agent("label namespace default pod-security.kubernetes.io/enforce-");
 });
