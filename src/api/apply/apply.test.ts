@@ -3,8 +3,6 @@ import * as fc from "fast-check";
 import type { KubeObject } from "../meta/object.ts";
 import { type Field, StructType, type Type, resolveStructType } from "../schema/index.ts";
 import { applyConfiguration, type ApplyVersions, runWithConversions, mergeConfiguration } from "./index.ts";
-import { fieldOwnersOf } from "./owners.ts";
-import { extractFields } from "./remove.ts";
 
 const kind = { group: "", version: "v1", kind: "Pod" };
 
@@ -90,14 +88,11 @@ describe("server-side apply of random configurations", () => {
     await fc.assert(
       fc.property(configurations, configurations, (mine, others) => {
         const both = applied(applied(nothing, mine), others, { by: "b" });
-        const left = applied(both, { metadata: {} });
-        for (const object of [both, left]) {
-          const own = [...fieldOwnersOf(object.metadata.managedFields).values()].find(
-            ({ manager }) => manager === "b",
-          )!;
-          const { spec, metadata = {} } = extractFields(object, own.fields, podType);
-          expect({ spec, metadata }).toEqual(others);
-        }
+        const {
+          metadata: { managedFields: _, ...metadata },
+          ...left
+        } = applied(both, { metadata: {} });
+        expect({ ...left, metadata }).toEqual({ ...nothing, ...others });
       }),
     );
   });

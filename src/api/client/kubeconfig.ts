@@ -219,7 +219,7 @@ function pemSource(fields: Fields, name: string): PemSource | undefined {
 
 function decodeBase64(data: string, name: string): string {
   try {
-    return new TextDecoder().decode(Uint8Array.from(atob(data.replace(/\s/g, "")), (each) => each.charCodeAt(0)));
+    return new TextDecoder().decode(Uint8Array.fromBase64(data.replace(/\s/g, "")));
   } catch (error) {
     throw new KubeconfigError(`${name}-data is not base64`, { cause: error });
   }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import * as fc from "fast-check";
 import { ApiError } from "../meta/status.ts";
-import { decodeBody, type DecodeOptions, decodePatchedObject, jsonMediaType, strictDecodingError } from "./decode.ts";
+import { decodeBody, type DecodeOptions, decodePatchedObject } from "./decode.ts";
 import { countKeys, jsonDepthMax, scanJson } from "./json-scan.ts";
 import { countKeysOf } from "./read-object.ts";
 
@@ -53,16 +53,6 @@ describe("strict field validation", () => {
       'duplicate field "spec.template.metadata.labels.a"',
       'duplicate field "spec.x.y"',
     ]);
-  });
-
-  test("reports all problems in one error", () => {
-    const { object, problems } = decodeBody({
-      bytes: new TextEncoder().encode('{"apiVersion":"apps/v1","kind":"Deployment","a":1,"b":2}'),
-      contentType: jsonMediaType,
-    });
-    expect(strictDecodingError(object, problems).message).toBe(
-      'Deployment in version "v1" cannot be handled as a Deployment: strict decoding error: unknown field "a", unknown field "b"',
-    );
   });
 
   test("reports at most 100 problems of each type", () => {

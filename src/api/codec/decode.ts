@@ -171,16 +171,6 @@ function finish(options: DecodeOptions, body: ParsedBody): DecodeResult<object> 
   }
 }
 
-/** Returns the 400 for a body with problems when the client asked for strict field validation. */
-export function strictDecodingError(object: KubeObject, problems: readonly string[]): Error {
-  const given = declaredKindOf(object as unknown as Record<string, unknown>);
-  const why = `strict decoding error: ${problems.join(", ")}`;
-  if (!given) return badRequest(why);
-  return badRequest(
-    `${given.kind} in version ${JSON.stringify(given.version)} cannot be handled as a ${given.kind}: ${why}`,
-  );
-}
-
 /** Decodes a patched object. Changes `object` in place. */
 export function decodePatchedObject<T extends object>(options: {
   readonly object: Record<string, unknown>;

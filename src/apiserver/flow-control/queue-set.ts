@@ -1,3 +1,5 @@
+import { fnv1aOfCodeUnits } from "#lib/base/index.ts";
+
 /**
  * The queues of one priority level: fair queuing over flows that share a fixed number of queues by shuffle sharding.
  * Pure: time and hash are passed in.
@@ -155,10 +157,7 @@ export function hashFlow(schema: string, distinguisher: string): number {
 }
 
 function fnv(text: string, seed: number): number {
-  let hash = seed;
-  for (let index = 0; index < text.length; index++) {
-    hash = Math.imul(hash ^ text.charCodeAt(index), 0x01000193);
-  }
+  let hash = fnv1aOfCodeUnits(text, seed);
   hash = Math.imul(hash ^ (hash >>> 15), 0x2c1b3c6d);
   return (hash ^ (hash >>> 13)) >>> 0;
 }

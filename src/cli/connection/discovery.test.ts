@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type { Client, DiscoveredResource } from "#api/client/index.ts";
-import { createRestMapper, discover, editDistance } from "./discovery.ts";
+import { createRestMapper, discover } from "./discovery.ts";
 
 function entry(plural: string, more: Partial<DiscoveredResource> = {}): DiscoveredResource {
   const singular = plural.replace(/s$/, "");
@@ -58,12 +58,6 @@ test("the error for a wrong apiVersion suggests the served version", () => {
   expect(catalogue.forKind("apps/v1", "Deployment")).toBe(deployments);
   expect(() => catalogue.forKind("extensions/v1beta1", "Deployment")).toThrow('the server has it in "apps/v1"');
   expect(() => catalogue.forKind("v1", "Nonsense")).toThrow('no matches for kind "Nonsense" in version "v1"');
-});
-
-test("computes the edit distance between names", () => {
-  expect(editDistance("", "abc")).toBe(3);
-  expect(editDistance("kitten", "sitting")).toBe(3);
-  expect(editDistance("pods", "pods")).toBe(0);
 });
 
 test("discovery resolves resources from the aggregated /api and /apis documents", async () => {

@@ -1,4 +1,5 @@
 /** API discovery: resolves names such as `deploy`, `Pod` and `deployments.apps` to resources. */
+import { distance } from "fastest-levenshtein";
 import { type Client, type DiscoveredResource, discoverResources } from "#api/client/index.ts";
 import { UsageError } from "../errors.ts";
 
@@ -76,25 +77,11 @@ function findSimilar(wanted: string, entries: readonly DiscoveredResource[]): st
   const scored = entries
     .flatMap((entry) => [entry.plural, entry.singular, ...entry.shortNames])
     .filter((name) => name !== "")
-    .map((name) => ({ name, distance: editDistance(wanted, name) }))
+    .map((name) => ({ name, distance: distance(wanted, name) }))
     // The first letter of a mistyped word is usually right.
     .sort((a, b) => a.distance - b.distance || Number(b.name[0] === wanted[0]) - Number(a.name[0] === wanted[0]));
   const [best] = scored;
   return best && best.distance <= Math.floor(wanted.length / 3) ? best.name : undefined;
-}
-
-/** Returns the Levenshtein distance. */
-export function editDistance(a: string, b: string): number {
-  let above = Array.from({ length: b.length + 1 }, (_, column) => column);
-  for (let row = 1; row <= a.length; row += 1) {
-    const line = [row];
-    for (let column = 1; column <= b.length; column += 1) {
-      const replaced = (above[column - 1] ?? 0) + (a[row - 1] === b[column - 1] ? 0 : 1);
-      line.push(Math.min((above[column] ?? 0) + 1, (line[column - 1] ?? 0) + 1, replaced));
-    }
-    above = line;
-  }
-  return above[b.length] ?? 0;
 }
 
 function apiVersionOf(entry: DiscoveredResource): string {

@@ -3,6 +3,7 @@
  * caller gets the same result.
  */
 import type { Pod } from "#api/types/core.v1.ts";
+import { fnv1aOfCodeUnits } from "#lib/base/index.ts";
 import type { HollowPodLifecycle } from "./pod.ts";
 
 export interface PodFailures {
@@ -38,8 +39,7 @@ export function podLifecyclesWithFailures({
 
 /** Hashes the strings to a number in [0, 1) with FNV-1a. */
 function chanceOf(...words: readonly string[]): number {
-  let hash = 0x811c9dc5;
-  for (const character of words.join()) hash = Math.imul(hash ^ character.charCodeAt(0), 0x01000193);
+  let hash = fnv1aOfCodeUnits(words.join());
   // Mixes the last characters into the upper bits.
   hash = Math.imul(hash ^ (hash >>> 15), 0x2c1b3c6d);
   return ((hash ^ (hash >>> 13)) >>> 0) / 2 ** 32;

@@ -1,5 +1,5 @@
 /** A run's random numbers. All derive from one seed, and each component forks its own sequence. */
-import { assert, mulberry32 } from "#lib/base/index.ts";
+import { assert, fnv1aOfCodeUnits, mulberry32 } from "#lib/base/index.ts";
 import type { Random } from "#lib/base/index.ts";
 
 export class SeededRandom implements Random {
@@ -13,8 +13,7 @@ export class SeededRandom implements Random {
 
   /** Returns a new sequence that depends only on the seed and `name`, not on how many numbers were drawn so far. */
   fork(name: string): SeededRandom {
-    let hash = Math.imul(this.#seed ^ 0x9e3779b9, 0x85ebca6b);
-    for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193);
+    const hash = fnv1aOfCodeUnits(name, Math.imul(this.#seed ^ 0x9e3779b9, 0x85ebca6b));
     return new SeededRandom(hash ^ (hash >>> 15));
   }
 

@@ -58,6 +58,7 @@ export {
   replaceJsonMembers,
   setKey,
 } from "./encoding/json.ts";
+export { fnv1aOfCodeUnits } from "./encoding/fnv.ts";
 export { linesOf } from "./encoding/lines.ts";
 export { parseEnvLines } from "./encoding/env-lines.ts";
 export { decodeText, lineAt, TextError, withoutByteOrderMark } from "./encoding/user-text.ts";

@@ -79,7 +79,7 @@ function parseDecimal(text: string): number | bigint | undefined {
 
 function decodeBinary(base64: string, offset: number): string {
   try {
-    const bytes = Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
+    const bytes = Uint8Array.fromBase64(base64);
     return new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
   } catch {
     throw new YamlError("!!binary value contains invalid base64 data", offset);

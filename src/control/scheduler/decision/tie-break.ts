@@ -2,17 +2,14 @@
  * Breaks ties between equally good nodes using the decision's seed and the node names. The choice is uniform and
  * reproducible. Pure.
  */
+import { fnv1aOfCodeUnits } from "#lib/base/index.ts";
 
 /** Returns the index of the chosen node, in name order. */
 export function tieBreakIndex(count: number, seed: number): number {
   return seed % count;
 }
 
-export function hashName(name: string): number {
-  let hash = 0x811c9dc5;
-  for (let at = 0; at < name.length; at++) hash = Math.imul(hash ^ name.charCodeAt(at), 0x01000193);
-  return hash >>> 0;
-}
+export const hashName = (name: string): number => fnv1aOfCodeUnits(name) >>> 0;
 
 /** Returns a rank for pairwise comparison of nodes. The lowest rank wins. */
 export function tieBreakRank(nameHash: number, seed: number): number {

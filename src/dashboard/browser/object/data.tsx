@@ -31,7 +31,7 @@ export const secretView: KindView<Secret> = {
 
 /** Decodes base64 to text, or returns the byte count if the data is binary. */
 function decode(encoded: string): string | number {
-  const bytes = Uint8Array.from(atob(encoded ?? ""), (character) => character.charCodeAt(0));
+  const bytes = Uint8Array.fromBase64(encoded ?? "");
   const text = new TextDecoder().decode(bytes);
   return /[\0\ufffd]/.test(text) ? bytes.length : text;
 }

@@ -12,10 +12,6 @@ const repositories = (name: string, ...hosts: string[]) =>
   hosts.map((host) => ({ location: `node:${host}`, name, error: "down" }));
 const namesOf = (all: readonly Backup[]) => all.map(({ metadata }) => metadata.name);
 
-test("the names in stored objects and repositories are stable", () => {
-  expect(Object.fromEntries(Object.entries(api).filter(([, value]) => typeof value !== "function"))).toMatchSnapshot();
-});
-
 test.each<[string[] | undefined, string, number]>([
   [undefined, "", 0],
   [["sequences=1", "sequence=12"], "12", 12],

@@ -8,8 +8,10 @@ const extraPathsOf = (url: string, env: Record<string, string | undefined>) =>
     .slice(systemPaths.length)
     .map(({ path }) => path);
 
-test("every backend sees the system's files", () => {
-  expect(systemPaths.map(({ path }) => path).join()).toMatchSnapshot();
+test("every backend sees the system's files, but no directory with secrets", () => {
+  const isVisible = (file: string) => systemPaths.some(({ path }) => `${file}/`.startsWith(`${path}/`));
+  const files = ["/etc/resolv.conf", "/etc/shadow", "/etc/ssl/private", "/etc/kubun", "/var/lib/kubun", "/root"];
+  expect(files.filter(isVisible)).toEqual(["/etc/resolv.conf"]);
   expect(new Set(systemPaths.map(({ access }) => access))).toEqual(new Set(["system"]));
 });
 

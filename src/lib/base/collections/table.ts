@@ -1,3 +1,5 @@
+import { fnv1aOfCodeUnits } from "../encoding/fnv.ts";
+
 /**
  * A hash map for millions of objects that contain their own keys. The garbage collector rescans a large `Map` after
  * every write, and a `Map` stores a second copy of each key. This table avoids both costs. It indexes keys in typed
@@ -129,7 +131,6 @@ const nowhere = -1;
 
 /** FNV-1a. The low bits select the bucket, so the high bits are folded into them. */
 function hashOf(key: string): number {
-  let hash = 0x811c9dc5;
-  for (let index = 0; index < key.length; index++) hash = Math.imul(hash ^ key.charCodeAt(index), 0x01000193);
+  const hash = fnv1aOfCodeUnits(key);
   return hash ^ (hash >>> 15);
 }

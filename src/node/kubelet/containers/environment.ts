@@ -123,9 +123,7 @@ const keyNotFound = (pod: Pod, key: string, kind: string, name: string): Contain
   new ContainerConfigError(`couldn't find key ${key} in ${kind} ${pod.metadata.namespace}/${name}`);
 
 export const decodeBase64Text = (base64: string): string =>
-  new TextDecoder("utf-8", { ignoreBOM: true }).decode(decodeBase64(base64));
-
-export const decodeBase64 = (text: string): Uint8Array => Uint8Array.from(atob(text), (char) => char.charCodeAt(0));
+  new TextDecoder("utf-8", { ignoreBOM: true }).decode(Uint8Array.fromBase64(base64));
 
 /**
  * Returns the variables for the `default/kubernetes` Service and, unless `enableServiceLinks` is false, for the

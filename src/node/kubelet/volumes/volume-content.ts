@@ -19,7 +19,7 @@ import type {
 import { certificatePem, readPem, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
 import type { ClusterTrustBundle } from "#api/types/certificates.v1.ts";
 import { podFieldValue, type DownwardApiInput, resourceFieldValue } from "../containers/downward-api.ts";
-import { decodeBase64, type ConfigSourceLookup } from "../containers/environment.ts";
+import { type ConfigSourceLookup } from "../containers/environment.ts";
 import type { VolumeFile, VolumeOwner } from "../host.ts";
 import { containersOf, specOf } from "../pod/pod-spec.ts";
 import type { CertificateSources } from "./certificate-sources.ts";
@@ -164,13 +164,16 @@ function configMapFiles(configMap: ConfigMap | undefined, name: string, options:
   if (!configMap && !options.optional) throw new Error(`configmap ${JSON.stringify(name)} not found`);
   const content = new Map<string, Uint8Array>();
   for (const [key, text] of Object.entries(configMap?.data ?? {})) content.set(key, encode(text));
-  for (const [key, base64] of Object.entries(configMap?.binaryData ?? {})) content.set(key, decodeBase64(base64));
+  for (const [key, base64] of Object.entries(configMap?.binaryData ?? {}))
+    content.set(key, Uint8Array.fromBase64(base64));
   return keyedFiles(content, options, (key) => `configmap references non-existent config key: ${key}`);
 }
 
 function secretFiles(secret: Secret | undefined, name: string, options: KeyedOptions): readonly VolumeFile[] {
   if (!secret && !options.optional) throw new Error(`secret ${JSON.stringify(name)} not found`);
-  const content = new Map(Object.entries(secret?.data ?? {}).map(([key, base64]) => [key, decodeBase64(base64)]));
+  const content = new Map(
+    Object.entries(secret?.data ?? {}).map(([key, base64]) => [key, Uint8Array.fromBase64(base64)]),
+  );
   return keyedFiles(content, options, (key) => `references non-existent secret key: ${key}`);
 }
 

@@ -71,7 +71,7 @@ function validateJson(secret: Draft<Secret>, key: string): FieldError[] {
   const value = secret.data?.[key];
   if (value === undefined) return [required(path)];
   try {
-    JSON.parse(new TextDecoder().decode(decodeBase64(value)));
+    JSON.parse(new TextDecoder().decode(Uint8Array.fromBase64(value)));
     return [];
   } catch (error) {
     // Messages of the parser could contain parts of the secret, so they are not used.
@@ -81,15 +81,7 @@ function validateJson(secret: Draft<Secret>, key: string): FieldError[] {
 }
 
 function encodeAll(texts: Record<string, string>): Record<string, string> {
-  return Object.fromEntries(Object.entries(texts).map(([key, text]) => [key, encodeBase64(text)]));
-}
-
-function encodeBase64(text: string): string {
-  let binary = "";
-  for (const byte of new TextEncoder().encode(text)) binary += String.fromCharCode(byte);
-  return btoa(binary);
-}
-
-function decodeBase64(text: string): Uint8Array {
-  return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+  return Object.fromEntries(
+    Object.entries(texts).map(([key, text]) => [key, new TextEncoder().encode(text).toBase64()]),
+  );
 }

@@ -28,7 +28,7 @@ export function latestReleaseSecret(records: readonly KubeObject[], release: str
  */
 export async function decodeHelmRelease(data: string): Promise<HelmReleaseInfo | undefined> {
   try {
-    const bytes = Uint8Array.from(atob(atob(data)), (character) => character.charCodeAt(0));
+    const bytes = Uint8Array.fromBase64(atob(data));
     const isCompressed = bytes[0] === 0x1f && bytes[1] === 0x8b;
     const record: unknown = JSON.parse(isCompressed ? await gunzip(bytes) : new TextDecoder().decode(bytes));
     return {

@@ -36,7 +36,7 @@ export function uploadOf(context: ServiceContext, source: string, mountPath: str
     return { ...copyOf(context, "secrets", first.content, { mountPath, mode: first.mode }), copyName };
   const all = [...found, ...missingMountPointsOf(context, mountPath, found)];
   if (all.length === 0) return { mount: { mountPath, readOnly: true }, source: { emptyDir: {} } };
-  const data = Object.fromEntries(all.map(({ content }, index) => [index, toBase64(content)]));
+  const data = Object.fromEntries(all.map(({ content }, index) => [index, content.toBase64()]));
   // The top level of a Secret volume consists of symlinks, so the files go into a subdirectory.
   const items = all.map(({ path, mode }, index) => ({ key: String(index), path: `content/${path}`, mode }));
   const named = configMetadata(context, "files", [data, items], mountPath);
@@ -121,7 +121,7 @@ export function copyOf(
   content: Uint8Array,
   location: FileMount,
 ): ConvertedMount {
-  const data = { content: toBase64(content) };
+  const data = { content: content.toBase64() };
   const named = configMetadata(context, "file", [data, location.mode], location.mountPath);
   const object: Manifest<Secret> | Manifest<ConfigMap> =
     section === "secrets"
@@ -142,6 +142,3 @@ export function mountedKey(
     source: section === "secrets" ? { secret: { secretName: name, items } } : { configMap: { name, items } },
   };
 }
-
-export const toBase64 = (bytes: Uint8Array): string =>
-  btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));

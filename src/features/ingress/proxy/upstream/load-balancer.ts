@@ -1,4 +1,5 @@
 /** Load balancing algorithms that pick the endpoint for a request. */
+import { fnv1aOfCodeUnits } from "#lib/base/index.ts";
 import type { Backend } from "#node/proxy/index.ts";
 
 export interface LeastRequestOptions {
@@ -45,8 +46,7 @@ export const hashToFraction = (client: string): number => mixedFnv1a(client) / 2
 
 /** FNV-1a with a final mixing step. */
 export function mixedFnv1a(text: string): number {
-  let value = 0x811c9dc5;
-  for (let at = 0; at < text.length; at++) value = Math.imul(value ^ text.charCodeAt(at), 0x01000193);
+  let value = fnv1aOfCodeUnits(text);
   value = Math.imul(value ^ (value >>> 15), 0x2c1b3c6d);
   return (value ^ (value >>> 12)) >>> 0;
 }
