@@ -73,6 +73,10 @@ test.each(["export A=1", "A = 1"])("a literal env file refuses the name in %j", 
     );
 });
 
+test("a literal env file with old Mac line ends is not read as one line", () => {
+  expect(() => readDeployEnv(save("A=1\rB=2\r"))).toThrow(":1: a line ends in CR");
+});
+
 test("deeply nested expressions are refused", () => {
   const path = save(`A=${"${B:-".repeat(50_000)}${"}".repeat(50_000)}`);
   expect(() => readEnvFile(localFiles, path, {})).toThrow("nested more than 100 deep");

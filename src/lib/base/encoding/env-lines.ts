@@ -9,6 +9,7 @@ export function* parseEnvLines(text: string, source: string): Generator<readonly
   for (const [line] of text.matchAll(/[^\n]*\n|[^\n]+/g)) {
     number++;
     const content = line.trimStart().replace(/\r?\n?$/, "");
+    if (content.includes("\r")) throw new TextError(`${source}:${number}: a line ends in CR; use LF or CRLF`);
     if (content === "" || content.startsWith("#")) continue;
     const [, name, value] = /^([^=\s]+)(?:=(.*))?$/s.exec(content) ?? [];
     if (name === undefined)
