@@ -91,6 +91,7 @@ const clusterCommands: readonly CommandEntry[] = [
   { name: "member", load: async () => (await import("#cli/commands/cluster/member/index.ts")).memberCommand },
   defineCommand("certs", "show and renew certificates").subcommands([
     { name: "show", load: async () => (await import("#cli/commands/cluster/certs/show.ts")).certsShowCommand },
+    { name: "api-ca", load: async () => (await import("#cli/commands/cluster/certs/api-ca.ts")).certsApiCaCommand },
     ...ingressCertsCommands,
     { name: "rotate", load: async () => (await import("#cli/commands/cluster/certs/rotate.ts")).certsRotateCommand },
   ]),

@@ -3,9 +3,11 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { issueCertificate } from "#lib/pki/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { Cluster, skipReason } from "./harness.ts";
+import { Cluster, run, skipReason } from "./harness.ts";
+import { testDirectory } from "../support/test-directory.ts";
 
 function node(n: number): Cluster {
   const flags = ["--node-name", `n${n}`, "--runtime", "simulated", "--disable", "proxy,dns"];
@@ -50,6 +52,35 @@ describe.skipIf(cannotRun(skipReason))("certificates of a running cluster", () =
     expect(found.certificates.every(({ daysLeft }) => daysLeft === 364 || daysLeft === 365)).toBe(true);
     expect((await first.cli(["certs", "show", "--all"])).code).toBe(0);
     expect((await first.cli(["certs", "show", "--within", "400d", "--data-dir", worker.dataDirectory])).code).toBe(1);
+  });
+
+  test("are accepted with the CA for browsers, which vouches for no other name", async () => {
+    const [caFile, forged] = ["ca.crt", "forged.crt"].map((name) => join(testDirectory(), name));
+    const curl = (n: number) =>
+      run(["curl", "-sS", "--noproxy", "*", "--cacert", caFile!, `https://127.0.0.${n}:6443/livez`]);
+    await eventually("every server is accepted", async () => {
+      await Bun.write(caFile!, (await first.cli(["certs", "api-ca", "--data-dir", first.dataDirectory])).stdout);
+      for (const n of [1, 2, 3]) expect(await curl(n)).toMatchObject({ code: 0 });
+      return true;
+    });
+    const authority = { certificate: read(first, "ca.crt"), key: read(first, "ca.key") };
+    for (const names of [
+      { dnsNames: ["www.example.com"] },
+      { ipAddresses: ["192.0.2.1"] },
+      { ipAddresses: ["2001:db8::1"] },
+    ]) {
+      const issued = await issueCertificate(authority, {
+        commonName: "x",
+        usages: ["server"],
+        nowMs: Date.now(),
+        validDays: 1,
+        ...names,
+      });
+      await Bun.write(forged!, issued.certificate);
+      expect((await run(["openssl", "verify", "-CAfile", caFile!, forged!])).stderr).toContain(
+        "permitted subtree violation",
+      );
+    }
   });
 
   test("are renewed on demand for one node without a server restart", async () => {

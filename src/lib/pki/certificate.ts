@@ -23,10 +23,15 @@ export async function createCa(request: CertificateContent): Promise<KeyPair> {
 
 /**
  * Returns the CA's certificate with critical name constraints (RFC 5280 §4.2.1.10) that permit only these domains, their
- * subdomains, and no IP address. The name and key stay the same. A certificate with those constraints is returned unchanged.
+ * subdomains, and these IP addresses. The name and key stay the same. A certificate with those constraints is returned
+ * unchanged.
  */
-export async function constrainCa(authority: KeyPair, domains: readonly string[]): Promise<string> {
-  return (await loadEncoder()).encodeConstrainedCa(authority, domains);
+export async function constrainCa(
+  authority: KeyPair,
+  domains: readonly string[],
+  addresses: readonly string[] = [],
+): Promise<string> {
+  return (await loadEncoder()).encodeConstrainedCa(authority, domains, addresses);
 }
 
 /** Signs another CA's certificate. A server that sends the result is also trusted by clients of `authority`. */

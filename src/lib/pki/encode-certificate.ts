@@ -5,6 +5,7 @@
 import { createHash, createPublicKey, sign, X509Certificate } from "node:crypto";
 import { AsnConvert, OctetString } from "@peculiar/asn1-schema";
 import * as asn from "@peculiar/asn1-x509";
+import { hostCidr } from "#lib/base/index.ts";
 import { backdateMs, randomSerial } from "./x509.ts";
 
 export interface CertificateContent {
@@ -46,12 +47,17 @@ export function encodeCa(key: string, content: CertificateContent): string {
 export function encodeConstrainedCa(
   { certificate, key }: { readonly certificate: string; readonly key: string },
   domains: readonly string[],
+  addresses: readonly string[],
 ): string {
   const subtrees = (names: readonly Partial<asn.GeneralName>[]) =>
     new asn.GeneralSubtrees(names.map((name) => new asn.GeneralSubtree({ base: new asn.GeneralName(name) })));
+  const permitted = [
+    ...domains.map((dNSName) => ({ dNSName })),
+    ...addresses.map((each) => ({ iPAddress: hostCidr(each) })),
+  ];
   const constraints = new asn.NameConstraints({
-    permittedSubtrees: subtrees(domains.map((dNSName) => ({ dNSName }))),
-    excludedSubtrees: subtrees([{ iPAddress: "0.0.0.0/0" }, { iPAddress: "::/0" }]),
+    permittedSubtrees: subtrees(permitted),
+    ...(addresses.length === 0 && { excludedSubtrees: subtrees([{ iPAddress: "0.0.0.0/0" }, { iPAddress: "::/0" }]) }),
   });
   const wanted = critical(asn.id_ce_nameConstraints, constraints);
   if (new X509Certificate(certificate).raw.includes(Buffer.from(AsnConvert.serialize(wanted)))) return certificate;

@@ -36,3 +36,5 @@ export function parseDays(text: string): number {
   if (ms === undefined || ms < 0) throw new UsageError(`${JSON.stringify(text)} is not a duration such as 30d or 36h`);
   return ms;
 }
+
+export const nodeCertificatesPath = "/kubun/v1/certificates/nodes";

@@ -14,7 +14,7 @@ import {
   certificatePurposeOf,
 } from "#cluster/certificates/index.ts";
 import { openPkiDirectory, renewBeforeDays } from "#lib/pki/index.ts";
-import { adminConnectionOptions, dayMs, describeRotation, parseDays } from "./certificates.ts";
+import { adminConnectionOptions, dayMs, describeRotation, nodeCertificatesPath, parseDays } from "./certificates.ts";
 
 const syntax = defineCommand(
   "show",
@@ -32,13 +32,11 @@ type Options = OptionsOf<typeof syntax>;
 
 export const certsShowCommand = syntax.runs("non-destructive", showCertificates);
 
-const nodeCertificates = "/kubun/v1/certificates/nodes";
-
 /** Returns the exit code: 1 if a certificate has expired or expires within `--within`. */
 async function showCertificates(io: Io, options: Options): Promise<number> {
   const withinMs = options.within === undefined ? 0 : parseDays(options.within);
   const list = options.all
-    ? await requestJson<CertificateList>(io, adminConnectionOptions(options), "GET", nodeCertificates)
+    ? await requestJson<CertificateList>(io, adminConnectionOptions(options), "GET", nodeCertificatesPath)
     : await ofThisNode(options);
   const nowMs = Date.now();
   const view = viewOf(list, nowMs);
