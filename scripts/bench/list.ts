@@ -217,7 +217,7 @@ export const benchmarks: readonly Benchmark[] = [
     name: "distant-client",
     title: "Deploying from far away",
     about:
-      "Times `agent compose up -d` for 20 services through a relay that adds 100 ms to each round trip: the first one, one that changes every service, and one that changes nothing. The baseline is a bytecode build of 6773f193d, whose client carries out the deployment itself.",
+      "Times `agent compose up -d` for 20 services through a relay that adds 100 ms to each round trip: the first one, one that changes every service, and one that changes nothing. The baseline is a bytecode build of `6773f193d`, whose client carries out the deployment itself.",
     goals: ["first", "changed", "unchanged"].map((up) => ({
       title: `${up} \`up\`, speedup over 6773f193d`,
       metric: ["rows", { up }, "lead"],

@@ -26,7 +26,7 @@ const additional: Readonly<Record<string, string>> = {
   ServiceExternalIPRanges: "without the flag --external-ips, a Service could take over the traffic of others",
   IngressHosts: "it guards the hosts of the built-in ingress controller, which upstream lacks",
   RouteAnnotations: "it warns of annotations that the built-in ingress controller does not honour",
-  ReleaseAuthors: "it acts only on ConfigMaps with the label kubun.dev/release-of",
+  ReleaseAuthors: "it acts only on the objects of kubun's releases",
   TrafficReportAuthors: "it guards ServiceTraffic, a kind that upstream lacks",
   ClusterImageDigests: "it guards ClusterImage, a kind that upstream lacks",
   DNSConfigValidation: "it checks DNSConfig, a kind that upstream lacks",

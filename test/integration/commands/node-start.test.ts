@@ -3,6 +3,7 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as app from "#app/index.ts";
 import * as health from "#features/health/cli/index.ts";
+import * as baseIo from "#lib/base/io.ts";
 import type { StartNodeOptions } from "../../../src/app/node.ts";
 import {
   helpTranscript,
@@ -131,7 +132,7 @@ transcript("a new node needs a peer and a token, and a restart needs neither", a
   note("The data directory holds a node.");
   reply({ readNodeFile: {} });
   await runEach("join", endings);
-  replace(fs, "readFileSync", (source: unknown) => (source === 0 ? "from-stdin" : ""));
+  replace(baseIo, "readUserText", (source: unknown) => (source === 0 ? "from-stdin" : ""));
   await run("join m1 --token-file -");
   setVariable("KUBUN_TOKEN", "from-variable");
   await run("join m1");

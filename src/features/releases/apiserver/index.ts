@@ -1,4 +1,4 @@
-/** The Releases admission plugin: it stamps who asks for a release, stores a variable or builds an image, and guards the history. */
+/** ReleaseAuthors: stamps who asks for a release, stores a variable or builds an image, and guards the history. */
 import { releaseOfLabel } from "#api/application/index.ts";
 import { type Draft, forbidden, type KubeObject } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
@@ -41,7 +41,7 @@ function releases(context: PluginContext): AdmissionPlugin {
       name: "",
     });
   return {
-    name: "Releases",
+    name: "ReleaseAuthors",
     isRequired: true,
     operations: ["CREATE", "UPDATE"],
     matches: (request) => subjectOf(request) !== undefined,
