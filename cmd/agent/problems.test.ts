@@ -701,7 +701,13 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   ServiceAnnotationIgnored: {
     routeReports: [],
     pods: [],
-    services: [meta("web", { annotations: { "metallb.io/address-pool": "lan" } })],
+    ingresses: [ingress()],
+    services: [
+      {
+        ...meta("web", { annotations: { "traefik.ingress.kubernetes.io/service.serversscheme": "https" } }),
+        spec: { ports: [{ port: 80 }] },
+      },
+    ],
   },
   PodStuckTerminating: { pods: [pod("a", running, { metadata: { deletionTimestamp: old } })] },
   StuckTerminating: {

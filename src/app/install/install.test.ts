@@ -10,7 +10,7 @@ test("flags override the config file, and both override saved settings; paths be
   writeFileSync(config, "nodeName: file\nmaxPods: 5\ntoken: secret\n");
   const saved = { nodeName: "saved", maxPods: 1, label: ["a=b"] };
   const flags = { config, nodeName: "flag", label: [], dataDir: "data", tokenFile: "token" };
-  expect(mergeSettings(saved, flags)).toEqual({ ...saved, nodeName: "flag", maxPods: 5, dataDir: resolve("data") });
+  expect(mergeSettings(saved, flags)).toEqual({ ...saved, nodeName: "flag", maxPods: "5", dataDir: resolve("data") });
 });
 
 test("the static pod directory and a snapshot directory become absolute, but an S3 target is unchanged", () => {

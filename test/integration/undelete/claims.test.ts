@@ -391,8 +391,7 @@ test("an administrator can erase at once, or turn retention off", async () => {
   await site.must("erase pvc a -n shop --yes");
   expect(site.hasOnDisk("erased")).toBe(false);
 
-  await site.setRetention("7days");
-  expect((await site.run("undelete")).errors).toContain("is ignored");
+  await expect(site.setRetention("7days")).rejects.toThrow("must be off, or a time");
   await site.setRetention("off");
   await site.fill("shop", claimOf("db"), "old");
   await setAside(site, "new");

@@ -75,9 +75,8 @@ export async function listReleases(context: History): Promise<readonly Release[]
 function manifestsIn(secret: Secret | undefined, { request }: Release): readonly KubeObject[] | undefined {
   try {
     const manifests = decodeManifests(secret?.data?.["manifests"]);
-    if (request) return manifests;
     const workloads = manifests?.filter(isWorkload) ?? [];
-    diffManifests([], workloads.map(releaseManifestOf));
+    if (!request) diffManifests([], workloads.map(releaseManifestOf));
     return workloads.every((each) => typeof workloadImagesOf(each)[0] === "string") ? manifests : undefined;
   } catch {
     return undefined;
