@@ -1,5 +1,5 @@
 /** Turns a user's bytes into text: UTF-8, or what a byte order mark names, such as the UTF-16 of Windows PowerShell. */
-import { getBOMEncoding } from "@exodus/bytes/encoding-browser.js";
+import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js";
 
 /** A user's text is unreadable. The message names the source and the cause, and never quotes the text. */
 export class TextError extends Error {
