@@ -56,6 +56,9 @@ export async function stopNode(dataDirectory: string, onStep: (what: string) => 
   if (node.cluster.apiAddress)
     removeApiRedirect(node.cluster.apiAddress.address, createSystemWorld({ level: "warn" }).log);
 
+  // A killed agent keeps its socket until its last thread has exited.
+  const exitedMs = performance.now() + overheadMsMax;
+  while (findAgent(paths).length > 0 && performance.now() < exitedMs) await Bun.sleep(100);
   const processes = [...findAgent(paths), ...findDetachedProcesses(paths)].map(({ pid }) => `process ${pid}`);
   const mounts = await Promise.all(volumeMountDirectories(paths).map(mountPointsBelow));
   const left = [...processes, ...mounts.flat()];
@@ -85,7 +88,14 @@ async function askToStopPods({ root }: DataPaths, endMs: number): Promise<boolea
 function findAgent({ root }: DataPaths): readonly ProcessIdentity[] {
   const agent = listeningProcessOf(adminSocketPath(root));
   if (agent === undefined) return [];
-  const read = (file: string) => readFileSync(`/proc/${agent.pid}/${file}`, "latin1");
+  const read = (file: string): string => {
+    try {
+      return readFileSync(`/proc/${agent.pid}/${file}`, "latin1");
+    } catch {
+      // The agent is exiting.
+      return "";
+    }
+  };
   const parent = Number(/^PPid:\s+(\d+)/m.exec(read("status"))?.[1]);
   const isSupervised = read("environ").split("\0").includes(`${probationEnvVar}=${parent}`);
   return [(isSupervised && identifyProcess(parent)) || agent];
