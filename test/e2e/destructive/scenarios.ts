@@ -69,6 +69,20 @@ async function createToken(fixture: Fixture) {
 
 const access: readonly Scenario[] = [
   {
+    line: "user add kim --role edit",
+    asks: true,
+    observe: stored(/kubun:user:kim/),
+    plan: /can become root/,
+    result: { name: "kim", kubeconfig: anyText },
+  },
+  {
+    line: "history purge cm/leaked",
+    asks: true,
+    prepare: run("create cm leaked --from-literal a=b", "label cm leaked a=b"),
+    observe: run("history list cm/leaked"),
+    result: { object: "configmaps/default/leaked" },
+  },
+  {
     line: "user revoke jane",
     prepare: run("user add jane --role view", "user add jane --role edit -n default", "user add joe --role view"),
     observe: stored(/kubun:user:jane|revo/),
