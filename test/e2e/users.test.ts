@@ -47,6 +47,7 @@ describe.skipIf(cannotRun(skipReason))("agent user", () => {
     await n1.must(["--kubeconfig", fileOf("jane"), "create", "configmap", "hello"]);
     const privileged = ["--kubeconfig", fileOf("jane"), "run", "root", "--image=example.com/x", "--privileged"];
     expect((await n1.kubectl(privileged)).stderr).toContain("violates PodSecurity");
+    expect(await agent("user add jane --role edit -n default")).not.toContain("Warning");
     const { id } = (await list()).find(({ name }) => name === "jane")!;
     await eventually("the audit event", async () =>
       readFileSync(join(n1.dataDirectory, "audit/audit.log"), "utf8").includes(id),
