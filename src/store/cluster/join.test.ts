@@ -48,7 +48,7 @@ describe("join tokens", () => {
   test("are URL-safe, and each part has a fixed length", () => {
     const bytes = (length: number) => new Uint8Array(length).fill(0xfb);
     const token = newToken("a".repeat(43), { ...createFakeWorld().random, bytes });
-    const text = `kubun1.${token.caHash}.-_v7-_v7.-_v7-_v7-_v7-_v7-_v7-w`;
+    const text = `kubun1.${token.caHash}.__v7-_v7.-_v7-_v7-_v7-_v7-_v7-w`;
     expect(formatToken(token)).toBe(text);
     const parts = text.split(".");
     for (const [at, part] of parts.entries()) expect(parseToken(parts.with(at, `${part}a`).join("."))).toBeUndefined();

@@ -54,7 +54,9 @@ export const tokenPrefix = "/kubun/tokens/";
 export const tokenKey = (id: string): string => tokenPrefix + id;
 
 export function newToken(caHash: string, random: Random): JoinToken {
-  return { caHash, id: base64url(random.bytes(idBytes)), secret: base64url(random.bytes(secretBytes)) };
+  // A command would take an ID with a leading dash for a flag.
+  const id = base64url(random.bytes(idBytes)).replace(/^-/, "_");
+  return { caHash, id, secret: base64url(random.bytes(secretBytes)) };
 }
 
 export function formatToken({ caHash, id, secret }: JoinToken): string {
