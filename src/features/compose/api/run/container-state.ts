@@ -19,6 +19,7 @@ export type ContainerState =
 
 /** How long a pod may wait for a node or a volume, which another pod may be about to release. */
 const patienceMs = 15_000;
+const handoverMsMax = 60_000;
 
 /**
  * @param warnings the namespace's Warning Events
@@ -59,6 +60,10 @@ function reportedStateOf(pod: Pod, warnings: readonly Event[], nowMs: number): C
   const ended = terminated ?? container?.lastState?.terminated;
   if (ended?.reason === "StartError")
     return { type: "failed", detail: ended.message ?? "the process cannot be started" };
+  const ageMs = nowMs - (parseTime(metadata.creationTimestamp) ?? nowMs);
+  // The runtime may release the previous container's files only after its pod is gone. The kubelet tries again.
+  if (waiting?.message?.includes("whose files this one takes over") && ageMs < handoverMsMax)
+    return { type: "created" };
   if (waiting && /Err|ImagePullBackOff|InvalidImageName/.test(waiting.reason ?? "")) {
     return { type: "failed", detail: waiting.message ?? waiting.reason! };
   }
@@ -70,7 +75,7 @@ function reportedStateOf(pod: Pod, warnings: readonly Event[], nowMs: number): C
   }
   if (status?.phase === "Failed") return { type: "failed", detail: status.message ?? "its node rejected it" };
   const scheduled = findCondition(status?.conditions, "PodScheduled");
-  const isOverdue = nowMs - (parseTime(metadata.creationTimestamp) ?? nowMs) > patienceMs;
+  const isOverdue = ageMs > patienceMs;
   const persistent = scheduled?.reason === "Unschedulable" ? scheduled.message : warningOf("FailedMount");
   const detail = warningOf("FailedCreatePodSandBox") ?? (isOverdue ? persistent : undefined);
   return detail === undefined ? { type: "created" } : { type: "failed", detail };
