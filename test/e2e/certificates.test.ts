@@ -55,11 +55,12 @@ describe.skipIf(cannotRun(skipReason))("certificates of a running cluster", () =
   });
 
   test("are accepted with the CA for browsers, which vouches for no other name", async () => {
-    const [caFile, forged] = ["ca.crt", "forged.crt"].map((name) => join(testDirectory(), name));
+    const caFile = join(testDirectory(), "ca.crt");
+    const forged = join(testDirectory(), "forged.crt");
     const curl = (n: number) =>
-      run(["curl", "-sS", "--noproxy", "*", "--cacert", caFile!, `https://127.0.0.${n}:6443/livez`]);
+      run(["curl", "-sS", "--noproxy", "*", "--cacert", caFile, `https://127.0.0.${n}:6443/livez`]);
     await eventually("every server is accepted", async () => {
-      await Bun.write(caFile!, (await first.cli(["certs", "api-ca", "--data-dir", first.dataDirectory])).stdout);
+      await Bun.write(caFile, (await first.cli(["certs", "api-ca", "--data-dir", first.dataDirectory])).stdout);
       for (const n of [1, 2, 3]) expect(await curl(n)).toMatchObject({ code: 0 });
       return true;
     });
@@ -76,8 +77,8 @@ describe.skipIf(cannotRun(skipReason))("certificates of a running cluster", () =
         validDays: 1,
         ...names,
       });
-      await Bun.write(forged!, issued.certificate);
-      expect((await run(["openssl", "verify", "-CAfile", caFile!, forged!])).stderr).toContain(
+      await Bun.write(forged, issued.certificate);
+      expect((await run(["openssl", "verify", "-CAfile", caFile, forged])).stderr).toContain(
         "permitted subtree violation",
       );
     }

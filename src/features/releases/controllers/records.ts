@@ -167,7 +167,7 @@ export async function markIfMixed(context: History, failed: Release, target?: nu
   const isPartial = changed.length > 1 && rejected.some((each) => hasOldPods(findObject(present, each)!));
   const isMixed = rejected.length > 0 && (rejected.length < changed.length || isPartial);
   const number = target ?? (isMixed ? defaultRollbackTarget(releases)?.number : undefined);
-  const [marked] = [...rejected, ...present];
+  const marked = rejected[0] ?? present[0];
   if (number === undefined || marked === undefined) return;
   if (target !== undefined)
     await updateRelease(context, { ...releases.at(-1)!, mixed: rejected.map(({ metadata }) => metadata.name!) });
