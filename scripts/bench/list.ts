@@ -205,9 +205,14 @@ export const benchmarks: readonly Benchmark[] = [
     name: "rollback",
     title: "Rollback under load",
     about:
-      "Times `agent compose rollback` for a service with two replicas and a health check, while a client sends requests to its published port. The time includes the application's own start and stop.",
-    measurements: { "rollback, p50, ms": "rollbackP50Ms", "requests sent": "requests" },
+      "Times `agent compose rollback` for a service with two replicas and a health check, while a client sends requests to its published port. The time includes the application's own start and stop. The baseline is a bytecode build of `6773f193d`.",
+    measurements: {
+      "rollback, p50, ms": "rollbackP50Ms",
+      "6773f193d, p50, ms": "baselineP50Ms",
+      "requests sent": "requests",
+    },
     goals: [
+      { title: "speedup over 6773f193d", metric: ["lead"], atLeast: 1 },
       { title: "slowest rollback, ms", metric: ["rollbackMaxMs"], atMost: 2000 },
       { title: "failed requests", metric: ["failedRequests"], atMost: 0 },
       { title: "pods replaced by an unchanged `up`", metric: ["podsReplacedByUnchangedUp"], atMost: 0 },

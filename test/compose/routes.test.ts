@@ -1,6 +1,7 @@
-/** A release succeeds only if its routes answer through the real proxy. */
+/** A release succeeds only if its routes answer through the real proxy, and its outcome can be recorded. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
+import { resourceReferences } from "#api/client/index.ts";
 import { mustRun } from "#scripts/run.ts";
 import { agentPath, Cluster, skipReason } from "../e2e/harness.ts";
 import { eventually } from "../support/eventually.ts";
@@ -8,7 +9,7 @@ import { cannotRun } from "../support/skip.ts";
 import { testDirectory } from "../support/test-directory.ts";
 import { writeBusyboxImages } from "./images.ts";
 
-describe.skipIf(cannotRun(skipReason))("the routes of a release", () => {
+describe.skipIf(cannotRun(skipReason))("a release", () => {
   let cluster: Cluster;
 
   beforeAll(async () => {
@@ -47,5 +48,26 @@ describe.skipIf(cannotRun(skipReason))("the routes of a release", () => {
       status: "Failed",
       message: expect.stringContaining("https://closed.localhost/ answers with 503"),
     });
+  });
+
+  test.concurrent("an outcome that cannot be recorded is a problem until its cause is fixed", async () => {
+    const { validatingAdmissionPolicies: policies, validatingAdmissionPolicyBindings: bindings } = resourceReferences;
+    const rule = { apiGroups: [""], apiVersions: ["v1"], operations: ["UPDATE"], resources: ["configmaps"] };
+    const validations = [{ expression: 'object.metadata.namespace != "frozen"', message: "no edits" }];
+    const metadata = { name: "freeze" };
+    await cluster.client.create(policies, {
+      metadata,
+      spec: { matchConstraints: { resourceRules: [rule] }, validations },
+    });
+    await cluster.client.create(bindings, { metadata, spec: { policyName: "freeze", validationActions: ["Deny"] } });
+    const ended = release("frozen", "exposing:1", {});
+    const isReported = async () =>
+      /cannot record the outcome of a release of frozen.*no edits/.test(
+        (await cluster.cli(["status", "-o", "json"])).stdout,
+      );
+    await eventually("status has the problem", isReported, 90_000, 2000);
+    await cluster.client.delete(bindings, metadata);
+    expect(await ended).toMatchObject({ status: "Succeeded" });
+    await eventually("the problem is gone", async () => !(await isReported()), 60_000, 2000);
   });
 });

@@ -22,6 +22,7 @@ export {
   filesScopeOf,
   formatPredecessors,
   hasCreatedContainer,
+  hasForgetfulRuntime,
   hasSamePredecessors,
   keptFilesAnnotation,
   predecessorsMax,

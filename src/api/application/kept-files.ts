@@ -81,3 +81,8 @@ export function waitingPredecessorsOf(workload: KubeObject, pods: readonly Pod[]
 
 export const hasCreatedContainer = ({ status }: Pod): boolean =>
   status?.containerStatuses?.some(({ containerID }) => containerID) ?? false;
+
+/** A container's ID starts with its runtime's name, so this needs no permission for nodes. A simulation has no files. */
+export const hasForgetfulRuntime = ({ status }: Pod): boolean =>
+  status?.containerStatuses?.some(({ containerID }) => containerID && !/^(embedded|simulated):/.test(containerID)) ??
+  false;

@@ -9,7 +9,7 @@ import { nodeIdentity } from "../common/node.ts";
 import {
   defineComponent,
   type ComponentEnvironment,
-  startedWithCleanup,
+  startedComponent,
   type DependencyValues,
 } from "../components/component.ts";
 import { ownRunner } from "../components/runner.ts";
@@ -95,7 +95,11 @@ export const controllers = defineComponent({
     stack.defer(certificates.follow(["ca", "kubeletCa", "tokenKeys"], restart));
     stack.defer(watchClockJumps(world.clock, restart));
     stack.defer(identity.followServers(() => identity.cluster.apiAddress?.address === apiAddress || restart()));
-    return startedWithCleanup(stack);
+    return startedComponent(running, stack);
+  },
+  health(running) {
+    const detail = running.problem();
+    return detail === undefined ? undefined : { code: "ComponentUnhealthy", detail };
   },
 });
 

@@ -66,6 +66,8 @@ export interface ControllerContext<More = unknown> {
 export interface ControllerImplementation {
   readonly watches: readonly Watch[];
   reconcile(key: string): Promise<ReconcileResult>;
+  /** Describes a lasting failure that the controller cannot record in any object. */
+  problem?(): string | undefined;
   /** Stops anything that `setUp` started other than the watches. */
   stop?(): void;
 }

@@ -31,6 +31,7 @@ export interface Controllers {
   /** Resolves when in-flight reconciles have finished. */
   stop(): Promise<void>;
   stats(): Readonly<Record<string, WorkQueueStats>>;
+  problem(): string | undefined;
 }
 
 export function runControllers<More>(start: StartControllersOptions<More>): Controllers {
@@ -81,7 +82,7 @@ export function runControllers<More>(start: StartControllersOptions<More>): Cont
       recorder.stop();
       await queue.stop();
     };
-    return { queue, started, stop };
+    return { queue, started, stop, problem: () => parts.problem?.() };
   }
 
   const started = Promise.all(setUps).then(async () => {
@@ -106,6 +107,7 @@ export function runControllers<More>(start: StartControllersOptions<More>): Cont
       await Promise.all(kept.map(async (each) => (await each).stop()));
       informers.stop();
     },
+    problem: () => Array.from(current.values(), ({ problem }) => problem()).find(Boolean),
     stats: () => Object.fromEntries([...current].map(([name, { queue }]) => [name, queue.stats])),
   };
 }

@@ -588,6 +588,8 @@ export type RuntimeErrorType =
   | "InvalidImageName"
   | "StartFailed"
   | "CreateFailed"
+  /** An earlier container is about to release what the new one needs. */
+  | "Busy"
   | "UpdateFailed"
   | "Unsupported"
   | "NotRunning";

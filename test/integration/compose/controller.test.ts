@@ -1,12 +1,13 @@
 /** The leader carries out releases, whatever happens to their client, and to the leader itself. */
 import { describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { up } from "#features/compose/api/index.ts";
+import { restart, up } from "#features/compose/api/index.ts";
 import { listOpenRequests, orderOfLabel, releaseRequests } from "#features/releases/api/index.ts";
 import { agent } from "./agent.ts";
 import { cluster, deploy, Project, useCluster } from "./project.ts";
 
-const { deployments, jobs, secrets } = resourceReferences;
+const { deployments, jobs, pods, secrets } = resourceReferences;
+const unavailable = () => Response.json({ kind: "Status", message: "unavailable" }, { status: 503 });
 useCluster();
 
 const version = (value: string) => ({ environment: { VERSION: value } });
@@ -67,6 +68,41 @@ test("a crash after `up -d` has returned fails the release, and no rollback choo
   await project.up(web("failing-soon", "three"));
   expect(await statusesOf(project)).toEqual(["Succeeded", "Failed", "Failed"]);
   expect(await project.rollBack()).toMatchObject({ rollbackTo: 1, status: "Succeeded" });
+});
+
+test("a crash is noticed although the API server fails while the leader watches for it", async () => {
+  const web = (image: string) => ({ web: { image, restart: "always", volumes: ["data:/d"] } });
+  const project = await deploy(web("app"));
+  await submitAndDie(project, web("failing-soon"), { waits: false });
+  let lists = 0;
+  // The leader lists the Ingresses to plan, and again just before that watch.
+  project.intercept = (line) => {
+    const fails = lists === 2 && line.endsWith("/events");
+    if (fails || line.endsWith("/ingresses")) lists++;
+    return fails && unavailable();
+  };
+  await project.settle();
+  expect([lists > 2, await statusesOf(project)]).toEqual([true, ["Succeeded", "Failed"]]);
+});
+
+test("a restart whose client dies stops before it starts, and keeps the strategy", async () => {
+  const project = await deploy({ web: { restart: "always" } });
+  const { namespace } = project;
+  const podsOf = async () => (await cluster.client.list(pods, { namespace })).items;
+  const [old] = await podsOf();
+  const handle = project.begin();
+  let sinceWrite = 0;
+  project.intercept = () => project.writes.length > 0 && ++sinceWrite > 1 && unavailable();
+  await expect(restart(handle, ["web"])).rejects.toThrow("unavailable");
+  await cluster.waitFor(async () => {
+    const running = (await podsOf()).filter(
+      ({ status }) => status?.phase !== "Succeeded" && status?.phase !== "Failed",
+    );
+    expect(running.length).toBeLessThan(2);
+    return running[0]?.status?.phase === "Running" && running[0].metadata.uid !== old!.metadata.uid;
+  });
+  const { spec } = await cluster.client.get(deployments, { namespace, name: "web" });
+  expect(spec.strategy?.type).toBe("RollingUpdate");
 });
 
 describe("a new leader", () => {

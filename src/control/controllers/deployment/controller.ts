@@ -3,6 +3,7 @@
  *
  * @see k8s.io/kubernetes/pkg/controller/deployment
  */
+import { workloadPredecessorsOf } from "#api/application/index.ts";
 import { controllerOf, isControlledBy, keyOf, cachedSelectorOf, selectorMatches } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
@@ -25,6 +26,7 @@ import { ignoreConflictOrNotFound, writeStatus } from "../shared/writes.ts";
 import { planDeployment, type DeploymentPlan } from "./plan.ts";
 import { ReplicaSetWriter } from "./replicaset-writer.ts";
 import { revisionAnnotation } from "./revisions.ts";
+import { isRollingUpdate } from "./sizes.ts";
 
 const { deployments: deploymentResource, replicaSets: replicaSetResource, pods: podResource } = resourceReferences;
 
@@ -100,7 +102,9 @@ export const deploymentController = defineController({
       const replicaSet = replicaSets.get(`${namespace}/${controller.name}`);
       const owner = replicaSet && controllerOf(replicaSet);
       const key = `${namespace}/${owner?.name}`;
-      return deployments.get(key)?.spec?.strategy?.type === "Recreate" ? [key] : [];
+      const deployment = deployments.get(key);
+      const waits = deployment && (!isRollingUpdate(deployment) || workloadPredecessorsOf(deployment).length > 0);
+      return waits ? [key] : [];
     }
 
     return {

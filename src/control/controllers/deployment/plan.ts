@@ -2,7 +2,8 @@
  * Plans a Deployment's next step: create the ReplicaSet for a new template, scale ReplicaSets, or delete old ones. The
  * resulting watch events trigger the next step. Pure.
  */
-import { type Manifest, rolloutGuardOf } from "#api/index.ts";
+import { workloadPredecessorsOf } from "#api/application/index.ts";
+import { type Manifest, parseTime, rolloutGuardOf } from "#api/index.ts";
 import type { Deployment, DeploymentCondition, DeploymentStatus, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { isPodTerminal } from "../shared/pods.ts";
@@ -83,7 +84,21 @@ export function planDeployment(input: DeploymentInput): DeploymentPlan {
     );
     return finish(scaled, "counted", deployment.spec?.paused ? cleanUp(deployment, scaled.revisions.old) : []);
   }
-  return isRollingUpdate(deployment) ? planRollingUpdate(draft) : planRecreate(draft);
+  if (!isRollingUpdate(deployment)) return planRecreate(draft);
+  return awaitsFiles(input) ? { ...planRecreate(draft), requeueAfterMs: handoverSlackMs } : planRollingUpdate(draft);
+}
+
+/** A pod that outlasts its grace period by this much may be on a dead node. */
+const handoverSlackMs = 5000;
+
+/** Reports whether a pod still runs on the files that the template's pods take over. */
+function awaitsFiles({ deployment, replicaSets, podsOf, nowMs }: DeploymentInput): boolean {
+  const uids = new Set(workloadPredecessorsOf(deployment).map(({ uid }) => uid));
+  const isAwaited = (pod: Pod): boolean =>
+    uids.has(pod.metadata.uid) &&
+    !isPodTerminal(pod) &&
+    nowMs < (parseTime(pod.metadata.deletionTimestamp) ?? Infinity) + handoverSlackMs;
+  return uids.size > 0 && replicaSets.some(({ metadata }) => podsOf(metadata.uid ?? "").some(isAwaited));
 }
 
 /** Returns undefined unless the current template is in a canary step. */

@@ -1,6 +1,7 @@
 /** The buttons of an application and of its services, and the progress of the operations that they start. */
 import { signal } from "@preact/signals";
 import type { Application as Settings } from "#api/application/index.ts";
+import { hasForgetfulRuntime } from "#api/application/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { CronJob } from "#api/types/batch.v1.ts";
 import { showConfirmation, runWithToast, Button, Notice } from "#dashboard/browser/components/index.ts";
@@ -141,6 +142,8 @@ function lifecycleActions(
 ): readonly ObjectAction[] {
   const run = async (verb: "restart" | "stop" | "start") =>
     trackOperation(application, verb, name, operations[verb](parts));
+  const losesFiles = application.origin === "compose" && parts.some(({ pods }) => pods.some(hasForgetfulRuntime));
+  const warning = losesFiles ? ` ${t.losesFiles}` : "";
   const start: ObjectAction = { icon: "resume", label: t.start, run: () => run("start") };
   const restart: ObjectAction = {
     icon: "restart",
@@ -148,7 +151,7 @@ function lifecycleActions(
     run: () =>
       showConfirmation({
         title: t.restartPrompt(name),
-        text: t.restartText,
+        text: (application.origin === "compose" ? t.restartContainersText : t.restartText) + warning,
         verb: t.restart,
         act: () => run("restart"),
       }),
@@ -159,7 +162,7 @@ function lifecycleActions(
     run: () =>
       showConfirmation({
         title: t.stopPrompt(name),
-        text: t.stopText,
+        text: t.stopText + warning,
         verb: t.stop,
         isDangerous: true,
         act: () => run("stop"),

@@ -36,6 +36,8 @@ export const applicationEnglish = {
   start: "Start",
   stop: "Stop",
   stopPrompt: (name: string) => `Stop ${name}?`,
+  restartContainersText: "Its containers stop, and then start again.",
+  losesFiles: "Files outside of volumes are lost, because only the embedded runtime keeps them.",
   stopText: "It stays stopped until you start it. Its volumes are kept.",
   operationProgress: {
     restart: (name: string) => `Restarting ${name}…`,

@@ -37,6 +37,8 @@ export const applicationKorean: typeof applicationEnglish = {
   start: "시작",
   stop: "중지",
   stopPrompt: (name) => `${name} 워크로드를 중지할까요?`,
+  restartContainersText: "컨테이너를 중지한 뒤 다시 시작합니다.",
+  losesFiles: "볼륨 밖의 파일은 사라집니다. 내장 런타임만 이 파일을 보존합니다.",
   stopText: "다시 시작할 때까지 중지된 상태로 남습니다. 볼륨은 유지됩니다.",
   operationProgress: {
     restart: (name) => `${name} 재시작 중…`,

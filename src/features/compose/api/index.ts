@@ -35,6 +35,8 @@ export { isServiceDown, isStopped, replicasToRun, workloadsOf } from "./run/work
 export { imageInfoOf } from "./convert/anonymous-volumes.ts";
 export { hasHealthcheck, type Workload } from "./convert/workload.ts";
 export {
+  builtImagesOf,
+  type ClusterInventory,
   displayImageOf,
   pinProjectImages,
   pullProjectImages,

@@ -9,7 +9,7 @@ import {
   warnOfOrphans,
 } from "../api/index.ts";
 import { projectFlags, timeoutFlag, timeoutSecondsOf } from "./flags.ts";
-import { connectToProject, findProject, orphanPolicyOf, resolveServiceSelection } from "./project.ts";
+import { connectToProject, hasFiles, orphanPolicyOf, readProject, resolveServiceSelection } from "./project.ts";
 import { unsupportedFlags } from "./unsupported.ts";
 
 const syntax = defineCommand("down [service...]", "remove the services, but keep their volumes")
@@ -37,7 +37,8 @@ async function composeDown(io: Io, args: readonly string[], options: Options): P
   const timeoutSeconds = timeoutSecondsOf(options);
   const { project, services, loaded } = await resolveServiceSelection(io, options, args);
   const defining =
-    loaded ?? (options.volumes ? await findProject(io, options, [], { ignoresMisuses: true }) : undefined);
+    loaded ??
+    (options.volumes && hasFiles(options) ? await readProject(io, options, [], { ignoresMisuses: true }) : undefined);
   // Docker never deletes a bind mount.
   const isDeleted = (claim: string) =>
     options.volumes === true &&

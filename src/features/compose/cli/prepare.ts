@@ -2,7 +2,7 @@
 import { ensureNamespace } from "#api/client/index.ts";
 import { findLocalNodeName } from "#cli/connection/index.ts";
 import type { Consent, Io, Plan, Report } from "#cli/index.ts";
-import { type ImagePins, type ReleaseSource, shortCommit, type SubmitOptions } from "#features/releases/api/index.ts";
+import { type ReleaseSource, shortCommit, type SubmitOptions } from "#features/releases/api/index.ts";
 import { formatReleaseChanges, formatRisks, readReleaseSource, releasePlanOf } from "#features/releases/cli/index.ts";
 import {
   ComposeError,
@@ -11,12 +11,10 @@ import {
   findUpRisks,
   type UpOptions,
   isWithinDirectory,
-  type LoadedProject,
   prepareNamespace,
   previewNamespace,
   type ProjectHandle,
   pullProjectImages,
-  readClusterInventory,
   previewUp,
   up,
   type UpPreview,
@@ -25,7 +23,14 @@ import {
 } from "../api/index.ts";
 import { buildingServiceOf, buildServices, isRegistryImage } from "./build-image.ts";
 import { localFiles } from "./local-files.ts";
-import { type ProjectConnection, findProject, type ProjectOptions, quietIf, type ServiceSelection } from "./project.ts";
+import {
+  type DeployableProject,
+  hasFiles,
+  type ProjectOptions,
+  quietIf,
+  readDeployableProject,
+  type ServiceSelection,
+} from "./project.ts";
 
 export interface PrepareOptions {
   /** By default, only images that the cluster does not have are built. */
@@ -35,9 +40,8 @@ export interface PrepareOptions {
   readonly quietPull?: boolean | undefined;
 }
 
-export interface ProjectDeployment extends PrepareOptions, Consent, Pick<SubmitOptions, "waits" | "timeoutMs"> {
-  readonly connection: ProjectConnection;
-  readonly loaded: LoadedProject;
+export interface ProjectDeployment
+  extends DeployableProject, PrepareOptions, Consent, Pick<SubmitOptions, "waits" | "timeoutMs"> {
   readonly intent: UpOptions;
   readonly dryRun?: boolean | undefined;
   /** Continues once the images are ready. `deploy` submits the release, and returns its number. */
@@ -49,15 +53,13 @@ export interface ProjectDeployment extends PrepareOptions, Consent, Pick<SubmitO
 
 /** The plan of `up`, `scale` and `run`. An invalid project gets no namespace, and a declined one is not built. */
 export async function planProjectDeployment(io: Io, deployment: ProjectDeployment): Promise<Plan> {
-  const { connection, loaded, intent, dryRun, waits, timeoutMs } = deployment;
+  const { connection, loaded, survey, intent, dryRun, waits, timeoutMs } = deployment;
   const { handle, perform } = connection;
-  const [converted, checkout] = await Promise.all([
-    convertFor(handle, loaded, intent.prepared?.[0]),
-    readReleaseSource(loaded.directory),
-  ]);
+  const converted = convertFor(deployment, intent.prepared?.[0]);
+  const checkout = await readReleaseSource(loaded.directory);
   // Who built an image does not matter if it is about to be built again.
-  const isBuilding = servicesToBuild(deployment, converted.survey.images).length > 0;
-  const reviewed = isBuilding ? { ...converted.conversion, images: undefined } : converted.conversion;
+  const isBuilding = servicesToBuild(deployment).length > 0;
+  const reviewed = isBuilding ? { ...converted, images: undefined } : converted;
   const preview = async (): Promise<Report> => {
     const data = await previewUp(handle, await prepareProject(io, deployment, converted), {
       ...intent,
@@ -66,10 +68,10 @@ export async function planProjectDeployment(io: Io, deployment: ProjectDeploymen
     return { text: formatPreview(data), data };
   };
   return releasePlanOf(io, deployment, {
-    risks: dryRun ? [] : await findUpRisks(handle, converted.survey.state, reviewed, intent),
+    risks: dryRun ? [] : await findUpRisks(handle, survey.state, reviewed, intent),
     describe: dryRun ? preview : undefined,
     async apply(withConsent) {
-      await ensureNamespace(handle);
+      if (Object.keys(survey.namespaceLabels).length === 0) await ensureNamespace(handle);
       const prepared = await prepareProject(io, deployment, converted);
       const options = { ...intent, source: withImageCommit(handle, checkout, prepared, intent.services) };
       return deployment.finish(prepared, (conversion) =>
@@ -111,10 +113,12 @@ const formatPreview = ({ changes, restarts, starts, risks, edits }: UpPreview): 
   (starts.length > 0 ? `Would start: ${starts.join(", ")}\n` : "") +
   `Would restart: ${restarts.join(", ") || "nothing"}\n`;
 
-function servicesToBuild(
-  { loaded: { project }, intent, build }: ProjectDeployment,
-  images: ImagePins,
-): readonly string[] {
+function servicesToBuild({
+  loaded: { project },
+  survey: { images },
+  intent,
+  build,
+}: ProjectDeployment): readonly string[] {
   const imageOf = (name: string): string => serviceImageOf({ project, name, service: project.services[name]! });
   // A disabled service is not built, although its last build still supplies the image.
   const builders = [...intent.services, ...(intent.prepared ?? [])].flatMap((name) =>
@@ -128,15 +132,15 @@ function servicesToBuild(
 async function prepareProject(
   io: Io,
   options: ProjectDeployment,
-  { survey, conversion }: Awaited<ReturnType<typeof convertFor>>,
+  conversion: ConvertedProject,
 ): Promise<ConvertedProject> {
-  const { connection, loaded, intent } = options;
+  const { connection, loaded, survey, intent } = options;
   const { handle } = connection;
   const { project } = loaded;
   const names = [...intent.services, ...(intent.prepared ?? [])];
   for (const warning of conversion.warnings) handle.warn(warning);
   const services = names.map((name) => ({ project, name, service: project.services[name]! }));
-  const built = servicesToBuild(options, survey.images);
+  const built = servicesToBuild(options);
   const pulled = services
     .filter(
       ({ service }) =>
@@ -159,13 +163,8 @@ async function prepareProject(
   });
 }
 
-async function convertFor(handle: ProjectHandle, loaded: LoadedProject, oneOff?: string) {
-  const survey = await readClusterInventory(handle, loaded.withAllProfiles);
-  return {
-    survey,
-    conversion: convertProject(loaded, localFiles, { ...survey, oneOff, nodeWithPath: nodeFinder(survey) }),
-  };
-}
+const convertFor = ({ loaded, survey }: DeployableProject, oneOff?: string): ConvertedProject =>
+  convertProject(loaded, localFiles, { ...survey, oneOff, nodeWithPath: nodeFinder(survey) });
 
 /** For `start` and `restart`, which read only the mounted files again. Returns undefined if there is no valid project. */
 export async function convertForFiles(
@@ -176,8 +175,7 @@ export async function convertForFiles(
 ): Promise<ConvertedProject | undefined> {
   try {
     // The selection's own project may have replaced a stored path with the local one.
-    const loaded = await findProject(io, options, selection.services);
-    return loaded && (await convertFor(handle, loaded)).conversion;
+    return hasFiles(options) ? convertFor(await readDeployableProject(io, options, selection.services)) : undefined;
   } catch (error) {
     if (!(error instanceof ComposeError)) throw error;
     handle.warn(`edits to mounted files are not picked up, because the project has errors: ${error.message}`);

@@ -8,13 +8,16 @@ import { describeReleaseTarget } from "#features/releases/cli/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import {
+  builtImagesOf,
+  type ClusterInventory,
   ComposeError,
   type LoadedProject,
   loadProject,
   loadProjectName,
-  loadWithStoredVariables,
   type LoadRequest,
+  loadWithStoredVariables,
   type ProjectHandle,
+  readClusterInventory,
   readEnvironment,
   readStoredVariables,
   readVariables,
@@ -45,9 +48,32 @@ export async function readProject(
   );
 }
 
-/** Returns undefined if there is no Compose file. */
-export const findProject = async (...args: Parameters<typeof readProject>): Promise<LoadedProject | undefined> =>
-  findFiles(args[1]) && readProject(...args);
+export interface DeployableProject {
+  readonly connection: ProjectConnection;
+  readonly loaded: LoadedProject;
+  readonly survey: ClusterInventory;
+}
+
+/** Like `readProject`, and reads the cluster in the same round trip. */
+export async function readDeployableProject(
+  io: Io,
+  options: ProjectOptions,
+  services: readonly string[],
+): Promise<DeployableProject> {
+  const name = loadProjectName(requireFiles(options));
+  const connection = await connectToProject(io, options, name);
+  const reading = readClusterInventory(connection.handle);
+  // A mistake in the files is reported first.
+  reading.catch(() => undefined);
+  const loaded = await loadWithStoredVariables(connection.handle, (stored) =>
+    loadProject({ ...requireFiles(options, stored), name, services }),
+  );
+  const survey = await reading;
+  const images = survey.images.withBuiltNames(builtImagesOf(loaded.withAllProfiles));
+  return { connection, loaded, survey: { ...survey, images } };
+}
+
+export const hasFiles = (options: ProjectOptions): boolean => findFiles(options) !== undefined;
 
 const optionalClusterTimeoutMs = 5000;
 

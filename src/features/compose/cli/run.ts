@@ -5,7 +5,7 @@ import { executePlan } from "#cli/commands/index.ts";
 import { podStreamPath, runRemoteCommand } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, parseEnvVariable, UsageError, withProgress } from "#cli/index.ts";
 import { raceTimeout } from "#lib/base/index.ts";
-import { deleteObject, listReleases } from "#features/releases/api/index.ts";
+import { deleteObject } from "#features/releases/api/index.ts";
 import {
   composeLabels,
   type ComposeService,
@@ -14,13 +14,12 @@ import {
   pinProjectImages,
   podContainerState,
   ProjectObserver,
-  releaseContextOf,
   serviceTemplateOf,
   withDependencies,
 } from "../api/index.ts";
 import { riskFlag, processFlags, projectFlags } from "./flags.ts";
 import { planProjectDeployment, type PrepareOptions, type ProjectDeployment } from "./prepare.ts";
-import { connectToProject, type ProjectConnection, orphanPolicyOf, readProject } from "./project.ts";
+import { connectToProject, orphanPolicyOf, type ProjectConnection, readDeployableProject } from "./project.ts";
 import { usesTerminal } from "./terminal.ts";
 import { unsupportedFlags } from "./unsupported.ts";
 
@@ -56,19 +55,15 @@ export const composeRunCommand = syntax.runs("destructive", composeRun);
 async function composeRun(io: Io, name: string, args: readonly string[], options: Options): Promise<number> {
   if (options.rm && options.detach)
     throw new UsageError('use --rm or --detach, not both; "agent compose down" removes exited containers');
-  const loaded = await readProject(io, options, [name]);
+  const flags = options.quiet ? ({ ...options, progress: "quiet" } as const) : options;
+  const { connection, loaded, survey } = await readDeployableProject(io, flags, [name]);
   const { project } = loaded;
   const services = { ...project.services, [name]: withFlags(project.services[name]!, args, options) };
   const needed = options.deps ? withDependencies(project, [name]) : [name];
-  const connection = await connectToProject(
-    io,
-    options.quiet ? { ...options, progress: "quiet" } : options,
-    project.name,
-  );
   const changed = { ...loaded, project: { ...project, services } };
   const dependencies = needed.filter((each) => each !== name);
   // Docker would update the dependencies, but a one-off command must not undo a rollback.
-  const isRolledBack = (await listReleases(releaseContextOf(connection.handle))).at(-1)?.rollbackTo !== undefined;
+  const isRolledBack = survey.state.history.at(-1)?.release.rollbackTo !== undefined;
   const intent = {
     services: dependencies,
     unchanged: isRolledBack ? dependencies : [],
@@ -91,7 +86,7 @@ async function composeRun(io: Io, name: string, args: readonly string[], options
     }
   };
   return executePlan(io, options, (own) =>
-    planProjectDeployment(own, { ...options, connection, loaded: changed, intent, waits: false, finish }),
+    planProjectDeployment(own, { ...options, connection, survey, loaded: changed, intent, waits: false, finish }),
   );
 }
 

@@ -3,7 +3,7 @@ import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { withDependencies } from "../api/index.ts";
 import { projectFlags, riskFlag } from "./flags.ts";
 import { planProjectDeployment, type ProjectDeployment } from "./prepare.ts";
-import { connectToProject, readProject } from "./project.ts";
+import { readDeployableProject } from "./project.ts";
 import { parseScales, withScales } from "./scales.ts";
 
 const syntax = defineCommand("scale <assignment...>", "set the number of containers of services, as in web=3")
@@ -20,12 +20,12 @@ export const composeScaleCommand = syntax.runs("destructive", composeScale);
 async function composeScale(io: Io, args: readonly string[], options: Options): Promise<number> {
   const scales = parseScales(args);
   const named = [...scales.keys()];
-  const loaded = withScales(await readProject(io, options, named), scales);
+  const read = await readDeployableProject(io, options, named);
+  const loaded = withScales(read.loaded, scales);
   const services = options.deps ? withDependencies(loaded.project, named) : named;
   const intent = { services, unchanged: services.filter((name) => !scales.has(name)) };
-  const connection = await connectToProject(io, options, loaded.project.name);
   const finish: ProjectDeployment["finish"] = (conversion, deploy) => deploy(conversion).then(() => 0);
   return executePlan(io, options, (own) =>
-    planProjectDeployment(own, { ...options, connection, loaded, intent, waits: false, finish }),
+    planProjectDeployment(own, { ...options, ...read, loaded, intent, waits: false, finish }),
   );
 }

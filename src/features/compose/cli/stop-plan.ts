@@ -1,5 +1,5 @@
+import { hasForgetfulRuntime } from "#api/application/index.ts";
 import type { Plan } from "#cli/index.ts";
-import type { Pod } from "#api/types/core.v1.ts";
 import { composeServiceOf, type ProjectSnapshot, servicePodsOf, type Workload } from "../api/index.ts";
 
 /** Returns the plan of a command that stops containers. It asks only if their runtime would lose their files. */
@@ -25,8 +25,3 @@ export function stopPlanOf(
     },
   };
 }
-
-/** A container's ID starts with its runtime's name, so this needs no permission for nodes. A simulation has no files. */
-const hasForgetfulRuntime = ({ status }: Pod): boolean =>
-  status?.containerStatuses?.some(({ containerID }) => containerID && !/^(embedded|simulated):/.test(containerID)) ??
-  false;

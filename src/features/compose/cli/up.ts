@@ -15,7 +15,13 @@ import {
 import { riskFlag, projectFlags, timeoutFlag, timeoutSecondsOf } from "./flags.ts";
 import { ProjectLogs } from "./follow-logs.ts";
 import { planProjectDeployment, type PrepareOptions, type ProjectDeployment } from "./prepare.ts";
-import { connectToProject, describeTarget, type ProjectConnection, orphanPolicyOf, readProject } from "./project.ts";
+import {
+  connectToProject,
+  describeTarget,
+  orphanPolicyOf,
+  type ProjectConnection,
+  readDeployableProject,
+} from "./project.ts";
 import { parseScales, withScales } from "./scales.ts";
 import { unsupportedFlags } from "./unsupported.ts";
 import { waitFlags, waitTimeoutMsOf } from "./wait.ts";
@@ -70,18 +76,12 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
   const timeoutMs = waitTimeoutMsOf(options);
   if (options.output && !options.dryRun) throw new UsageError("-o formats the result of --dry-run; add that flag");
   const scales = parseScales(options.scale);
-  const loaded = withScales(
-    await readProject(io, options, [
-      ...args,
-      ...scales.keys(),
-      ...(options.exitCodeFrom ? [options.exitCodeFrom] : []),
-    ]),
-    scales,
-  );
+  const enabled = [...args, ...scales.keys(), ...(options.exitCodeFrom ? [options.exitCodeFrom] : [])];
+  const { connection, survey, loaded: read } = await readDeployableProject(io, options, enabled);
+  const loaded = withScales(read, scales);
   const { project } = loaded;
   const named = args.length > 0 ? args : Object.keys(project.services);
   const services = options.deps ? withDependencies(project, named) : named;
-  const connection = await connectToProject(io, options, project.name);
   const notify = (text: string) => options.progress !== "quiet" && io.error(`${text}\n`);
   notify(`${options.dryRun ? "Comparing with" : "Deploying"} ${describeTarget(connection)}`);
   const recreated = services.filter((name) => (named.includes(name) ? recreates : options.alwaysRecreateDeps));
@@ -108,7 +108,7 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
     return attach(io, connection, { start, options, services, shown });
   };
   return executePlan(io, options, (own) =>
-    planProjectDeployment(own, { ...options, connection, loaded, intent, waits, timeoutMs, finish }),
+    planProjectDeployment(own, { ...options, connection, loaded, survey, intent, waits, timeoutMs, finish }),
   );
 }
 

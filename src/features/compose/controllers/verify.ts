@@ -1,5 +1,5 @@
 /** Decides whether a service works: its containers are healthy and stay up, and its routes answer. */
-import { parseTime } from "#api/index.ts";
+import { isReason, parseTime } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { Rollout } from "#features/releases/controllers/index.ts";
 import { imageInfoOf } from "../api/convert/anonymous-volumes.ts";
@@ -87,11 +87,11 @@ export async function verifyRoutes({ rollout }: RolloutOperation, name: string):
 }
 
 /**
- * Watches verified services a little longer, and returns those that have crashed. A newer release or an error, such as a
- * cancellation, only ends the watch, because the services did run.
+ * Watches verified services a little longer, and returns those that have crashed. A newer release, a cancellation or the
+ * author's loss of access only ends the watch, because the services did run.
  */
 export async function findCrashedServices(
-  { observer, rollout }: RolloutOperation,
+  { handle, observer, rollout }: RolloutOperation,
   names: readonly string[],
 ): Promise<readonly string[]> {
   let first: ProjectSnapshot | undefined;
@@ -107,7 +107,11 @@ export async function findCrashedServices(
       ? crashed
       : undefined;
   };
-  return observer.until(check).catch(() => []);
+  return observer
+    .until(check)
+    .catch((error: unknown) =>
+      handle.signal.aborted || isReason(error, "Unauthorized", "Forbidden") ? [] : Promise.reject(error),
+    );
 }
 
 export const verifyAfterCrash = (operation: RolloutOperation, name: string): Promise<ProjectSnapshot> =>

@@ -117,6 +117,11 @@ export class ImagePins {
     return new ImagePins(context, images, stored, builtNames);
   }
 
+  /** For an application whose builds were unknown when its images were read. */
+  withBuiltNames(builtNames: readonly string[]): ImagePins {
+    return new ImagePins(this.#application, this.#images, this.#stored, builtNames);
+  }
+
   /** Resolves `name` to the caller's own build, even if a concurrent build or load has moved the tag since. */
   useBuild(name: string, digest: string, { commit, subject, builtMs }: BuildSource = {}): void {
     this.#builds.set(qualifyImageName(name), `${builtImageNameOf(this.#application, name)}@${digest}`);

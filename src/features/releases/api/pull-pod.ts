@@ -29,6 +29,8 @@ export interface PullOptions {
   readonly policy?: PullPolicy | undefined;
   readonly isLoaded?: boolean;
   readonly preferredNode?: string | undefined;
+  /** Receives the deletion of the pod, for a caller that has other requests to send meanwhile. */
+  readonly deletions?: Promise<unknown>[];
 }
 
 export type PullOutcome =
@@ -79,7 +81,9 @@ async function runPullPod(context: ReleaseContext, image: string, options: PullO
       if (blocker) return { type: "unchecked", ...blocker };
     }
   } finally {
-    await undefinedIfNotFound(client.delete(pods, name));
+    // The next command deletes a pod that is left.
+    const deletion = client.delete(pods, name).catch(() => undefined);
+    await (options.deletions?.push(deletion) ?? deletion);
   }
 }
 

@@ -41,6 +41,7 @@ export const releaseController = (tools: ReadonlyMap<string, ReleaseTool>): Cont
     requests.addIndex("application", keysOf);
     const records = informers.informer(configMaps, { labelSelector: releaseOfLabel });
     const runs = new Map<string, ReleaseRun>();
+    const failures = new Map<string, { readonly sinceMs: number; readonly error: unknown }>();
     const stopped = new AbortController();
     let enqueue: (key: string) => void = () => undefined;
 
@@ -49,11 +50,12 @@ export const releaseController = (tools: ReadonlyMap<string, ReleaseTool>): Cont
       const pause = (error: unknown): Promise<void> | undefined => {
         if (stopped.signal.aborted) return undefined;
         world.log.warn("failed to end a release", { application: key, error: errorMessage(error) });
+        failures.set(key, { sinceMs: failures.get(key)?.sinceMs ?? world.clock.monotonicMs(), error });
         return sleep(world.clock, 5000);
       };
       void run
         .carryOut()
-        .catch(pause)
+        .then(() => failures.delete(key), pause)
         .then(() => runs.delete(key) && enqueue(key));
       return run;
     }
@@ -99,6 +101,11 @@ export const releaseController = (tools: ReadonlyMap<string, ReleaseTool>): Cont
         },
       ],
       stop: () => stopped.abort(new Error("the server is no longer the leader")),
+      problem() {
+        const [key, failure] =
+          failures.entries().find(([, each]) => world.clock.monotonicMs() - each.sinceMs > 15_000) ?? [];
+        return failure && `cannot record the outcome of a release of ${key}: ${errorMessage(failure.error)}`;
+      },
       async reconcile(key) {
         const all = requests.byIndex("application", key);
         const open = all.filter(isOpenRequest).sort((a, b) => (rankOf(a) < rankOf(b) ? -1 : 1));
@@ -106,6 +113,7 @@ export const releaseController = (tools: ReadonlyMap<string, ReleaseTool>): Cont
         if (run === undefined) {
           const [namespace, application] = key.split("/") as [string, string];
           await closeAbandonedReleases({ client, namespace, application });
+          failures.delete(key);
           return (await cleanUp(key, all)) ? { requeueAfterMs: retentionMs } : undefined;
         }
         const { metadata, spec } = run.request;

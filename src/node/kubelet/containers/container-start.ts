@@ -77,7 +77,7 @@ export interface StartRequest {
 
 /** Retry delay after any failure other than a failed pull. A ConfigMap or Secret change triggers an earlier retry. */
 const retryMs = 10_000;
-const sandboxGoneRetryMs = 1_000;
+const quickRetryMs = 1_000;
 const networkRetryMs = 1_000;
 const hookTimeoutMs = 24 * 3_600_000;
 
@@ -155,11 +155,13 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
   }
 
   function creationFailed(request: StartRequest, error: unknown): StartFailure {
+    const retryAtMs = world.clock.now() + quickRetryMs;
     if (error instanceof RuntimeError && (error.type === "NotRunning" || error.type === "NotFound")) {
       // The sandbox is gone. `pod/plan.ts` then plans a new sandbox, which clears the recorded failures.
-      const retryAtMs = world.clock.now() + sandboxGoneRetryMs;
       return { step: "create", reason: "CreateContainerError", message: error.message, retryAtMs };
     }
+    if (error instanceof RuntimeError && error.type === "Busy")
+      return { step: "configure", reason: "ContainerCreating", message: error.message, retryAtMs };
     // Neither the pod's spec nor its image is at fault, so the container waits as it does for any other volume.
     if (error instanceof VolumeError) return fail(request, "configure", "ContainerCreating", error);
     return error instanceof ContainerConfigError

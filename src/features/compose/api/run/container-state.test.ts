@@ -37,12 +37,3 @@ test("a restarted container does not inherit the previous container's unhealthy 
   };
   expect(["1970-01-01T00:00:30Z", "1970-01-01T00:01:30Z"].map(stateAfter)).toEqual(["starting", "unhealthy"]);
 });
-
-test("a container that waits for its predecessor's files fails only after a minute", () => {
-  const message = "the previous container, whose files this one takes over, still runs";
-  const pod = {
-    metadata: { creationTimestamp: "1970-01-01T00:00:00Z" },
-    status: { containerStatuses: [{ state: { waiting: { reason: "CreateContainerError", message } } }] },
-  } as Pod;
-  expect([1000, 61_000].map((nowMs) => containerStateOf(pod, [], nowMs).type)).toEqual(["created", "failed"]);
-});

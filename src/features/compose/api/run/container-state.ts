@@ -19,7 +19,6 @@ export type ContainerState =
 
 /** How long a pod may wait for a node or a volume, which another pod may be about to release. */
 const patienceMs = 15_000;
-const handoverMsMax = 60_000;
 
 /**
  * @param warnings the namespace's Warning Events
@@ -61,9 +60,6 @@ function reportedStateOf(pod: Pod, warnings: readonly Event[], nowMs: number): C
   if (ended?.reason === "StartError")
     return { type: "failed", detail: ended.message ?? "the process cannot be started" };
   const ageMs = nowMs - (parseTime(metadata.creationTimestamp) ?? nowMs);
-  // The runtime may release the previous container's files only after its pod is gone. The kubelet tries again.
-  if (waiting?.message?.includes("whose files this one takes over") && ageMs < handoverMsMax)
-    return { type: "created" };
   if (waiting && /Err|ImagePullBackOff|InvalidImageName/.test(waiting.reason ?? "")) {
     return { type: "failed", detail: waiting.message ?? waiting.reason! };
   }

@@ -59,12 +59,13 @@ export async function readClusterInventory(handle: ProjectHandle, project?: Proj
 }
 
 /** A build stands in only for the image of a service that has `build`, so `project` must include all profiles. */
-export function readProjectPins(handle: ProjectHandle, project: Project | undefined): Promise<ImagePins> {
-  const built = Object.entries(project?.services ?? {}).flatMap(([name, service]) =>
+export const builtImagesOf = (project: Project | undefined): readonly string[] =>
+  Object.entries(project?.services ?? {}).flatMap(([name, service]) =>
     service.build ? serviceImageOf({ project: project!, name, service }) : [],
   );
-  return ImagePins.read(releaseContextOf(handle), built);
-}
+
+export const readProjectPins = (handle: ProjectHandle, project: Project | undefined): Promise<ImagePins> =>
+  ImagePins.read(releaseContextOf(handle), builtImagesOf(project));
 
 /**
  * Records the digests that the names now have at their registries, for the next `up`.
@@ -119,6 +120,7 @@ export async function pinProjectImages(
       ? await Promise.all([handle.client.list(resourceReferences.pods, selection), deletePullPods(context)])
       : [];
   const imageInfo = new Map<string, ImageInfo>();
+  const deletions: Promise<unknown>[] = [];
   const pulls = Array.from(
     Map.groupBy(unknown, ({ image }) => image),
     async ([image, users]) => {
@@ -126,7 +128,7 @@ export async function pinProjectImages(
       const preferredNode = servicePodsOf({ pods: pods!.items }, users[0].name).find(({ status }) =>
         isConditionTrue(status?.conditions, "Ready"),
       )?.spec.nodeName;
-      const outcome = await images.pull(context, image, { podSpec, preferredNode });
+      const outcome = await images.pull(context, image, { podSpec, preferredNode, deletions });
       if (outcome.type === "failed") return `${users.map(({ name }) => name).join(", ")}: ${image}: ${outcome.message}`;
       const found = outcome.type === "pulled" ? parseImageInfo(outcome.description) : undefined;
       for (const { name, isMounted } of users)
@@ -135,11 +137,9 @@ export async function pinProjectImages(
     },
   );
   const failures = (await Promise.all(pulls)).flat();
+  const names = uses.map(({ image }) => image);
+  await Promise.all([...deletions, failures.length === 0 && images.save(context, names)]);
   if (failures.length > 0) throw new ComposeError([...failures, "No service was changed."].join("\n"));
-  await images.save(
-    context,
-    uses.map(({ image }) => image),
-  );
   return { images, imageInfo };
 }
 

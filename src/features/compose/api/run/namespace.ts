@@ -34,8 +34,10 @@ export async function prepareNamespace(
   conversion: ConvertedProject,
   { isLocal, services }: { readonly isLocal: boolean; readonly services: readonly string[] },
 ): Promise<ConvertedProject> {
-  const labels = await readNamespaceLabels(handle);
-  const violations = await findViolations(handle, conversion, { labels, services });
+  const [labels, violations] = await Promise.all([
+    readNamespaceLabels(handle),
+    findViolations(handle, conversion, services),
+  ]);
   if (violations.length > 0 && !(isLocal && (await tryLiftPodSecurity(handle, labels)))) {
     const command = formatLabelCommand(handle.namespace, podSecurityEnforceLabel, "privileged");
     const advice = `An administrator can allow this with "${command}". The namespace's users can then become root on every node.`;
@@ -55,7 +57,7 @@ export async function previewNamespace(
 ): Promise<void> {
   const { namespace, warn } = handle;
   const labels = await readNamespaceLabels(handle);
-  for (const violation of await findViolations(handle, conversion, { labels, services }))
+  for (const violation of await findViolations(handle, conversion, services))
     warn(`${violation}; "up" would make ${namespace} privileged if it has only administrators, and fail otherwise`);
   for (const label of missingGrantsOf(conversion, labels)) {
     const members = await readMembers(handle, label);
@@ -75,9 +77,8 @@ const networkNameOf = (label: string): string => label.slice(networkLabelPrefix.
 async function findViolations(
   handle: ProjectHandle,
   conversion: ConvertedProject,
-  { labels, services }: { readonly labels: Labels; readonly services: readonly string[] },
+  services: readonly string[],
 ): Promise<readonly string[]> {
-  if ((labels[podSecurityEnforceLabel] ?? "privileged") === "privileged") return [];
   return (await Promise.all(services.map((name) => findViolation(handle, conversion, name)))).flat();
 }
 
@@ -92,7 +93,7 @@ async function findViolation(
     await client.create(pods, { metadata: { ...metadata, namespace, generateName: "check-" }, spec }, { dryRun: true });
     return [];
   } catch (error) {
-    if (!isReason(error, "Forbidden", "Invalid", "BadRequest")) throw error;
+    if (!isReason(error, "Forbidden", "Invalid", "BadRequest", "NotFound")) throw error;
     const [violation] = /violates PodSecurity .*/.exec((error as Error).message) ?? [];
     return violation === undefined ? [] : [`${name} ${violation}`];
   }

@@ -10,7 +10,6 @@ import {
 } from "#api/application/index.ts";
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { controllerOf, type Draft, gracePeriodAnnotation, isConditionTrue } from "#api/index.ts";
-import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { Pod, Volume } from "#api/types/core.v1.ts";
 import type { Workload } from "../convert/workload.ts";
@@ -136,25 +135,14 @@ export async function rerunWorkload(
   // Two restarts may happen in the same second.
   const restartedAt = operation.restartTime ?? new Date(handle.clock.now()).toISOString();
   const metadata = { annotations: { ...handover, [composeAnnotations.restartedAt]: restartedAt } };
-  const isNew = (pod: Pod): boolean => pod.metadata.annotations?.[composeAnnotations.restartedAt] === restartedAt;
   if (workload.kind === "DaemonSet") {
     const template = { metadata, spec: { volumes, ...resumeDaemonSetPatch } };
     await mergePatch(handle, workload, { spec: { template } });
     return;
   }
   const spec = { template: { metadata, spec: { volumes } }, replicas: replicasToRun(workload) };
-  const { strategy } = (workload as Deployment).spec;
-  if (strategy?.type === "Recreate" || servicePodsOf(before, composeServiceOf(workload)!).length === 0) {
-    await mergePatch(handle, workload, { spec });
-    return;
-  }
-  // One write both stops and starts the service, so it comes back even if the caller dies.
-  await mergePatch(handle, workload, { spec: { ...spec, strategy: { type: "Recreate", rollingUpdate: null } } });
-  try {
-    await untilGone(operation, workload, (pod) => isNew(pod) || hasTerminalPhase(pod));
-  } finally {
-    await undefinedIfNotFound(mergePatch(handle, workload, { spec: { strategy } }));
-  }
+  // The Deployment controller stops the pods that hand over their files before it starts their successors.
+  await mergePatch(handle, workload, { spec });
 }
 
 /** Returns the annotation that gives the files of the workload's current containers to its next pods. */

@@ -29,7 +29,7 @@ export class KeptLayerStore implements KeptLayers {
   /**
    * Returns the ID of the container's layer: the one that it had, or else its first predecessor's, or else a new one.
    *
-   * @throws RuntimeError `CreateFailed` while another container uses that layer
+   * @throws RuntimeError `Busy` while another container uses that layer
    */
   claim(podUid: string, container: string, imageId: string, { scope, predecessors }: KeptFiles): string {
     const hash = createHash("sha256").update(`${scope}/${container}`).digest("hex").slice(0, 32);
@@ -39,7 +39,7 @@ export class KeptLayerStore implements KeptLayers {
       (each) => namePattern.test(each) && existsSync(this.pathOf(each)),
     );
     if (found !== undefined && this.#isInUse(found))
-      throw new RuntimeError("CreateFailed", "the previous container, whose files this one takes over, still runs");
+      throw new RuntimeError("Busy", "the previous container, whose files this one takes over, still runs");
     makeDirectorySync(this.#directory);
     if (found === undefined) makeDirectorySync(this.pathOf(id), 0o755);
     else if (found !== id) renameDurablySync(this.pathOf(found), this.pathOf(id));
