@@ -14,6 +14,7 @@ export * from "./nodes.ts";
 export * from "./pod-causes.ts";
 export * from "./pod-paths.ts";
 export * from "./ports.ts";
+export * from "./published-ports.ts";
 export * from "./server-paths.ts";
 export * from "./sites.ts";
 export * from "./users.ts";

@@ -412,6 +412,11 @@ export const componentProblemDefinitions = {
     what: "The pod network does not work on node {name}.",
     remedy: 'Check the firewall and routes on the node, then run "agent check" to retest the pod network.',
   },
+  PodTrafficUnencrypted: {
+    severity: "critical",
+    what: "Node {name} sends pod traffic unencrypted to a public address.",
+    remedy: "Install WireGuard on both nodes.",
+  },
   PodEgressBlocked: {
     severity: "warning",
     dependsOn: ["ConntrackFull"],

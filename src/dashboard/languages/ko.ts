@@ -252,6 +252,10 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     what: "{name} 노드에서 파드 네트워크가 동작하지 않습니다.",
     remedy: '노드의 방화벽과 라우트를 확인하세요. "agent check"로 파드 네트워크를 다시 검사할 수 있습니다.',
   },
+  PodTrafficUnencrypted: {
+    what: "{name} 노드가 파드 트래픽을 암호화하지 않은 채 공인 주소로 보냅니다.",
+    remedy: "두 노드에 WireGuard를 설치하세요.",
+  },
   PodEgressBlocked: {
     what: "{name} 노드의 방화벽이 파드에서 클러스터 외부 주소로 가는 연결을 차단합니다.",
     remedy:

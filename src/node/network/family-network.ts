@@ -34,6 +34,7 @@ import {
 } from "./rules.ts";
 import { HostFirewalls } from "./firewall/host-firewalls.ts";
 import type { FirewallPort, PodTraffic } from "./firewall/plan.ts";
+import { PublishedPortFilter } from "./firewall/published-ports.ts";
 import type { IpReservation } from "./pool.ts";
 import { Router } from "./router.ts";
 import type { PeerRoute } from "./types.ts";
@@ -212,6 +213,7 @@ export class IpFamilyNetwork {
     if (!kernelSupportsFamily(this.family)) return;
     this.#deleteTables(this.#tables());
     await this.#firewalls.withdraw(this.#traffic);
+    await new PublishedPortFilter(this.#traffic.clusterCidr).apply([]);
     if (loopback !== undefined) route.deleteAddress({ interfaceIndex: loopback, address: hostCidr(this.gateway) });
     this.#router.destroy();
   }

@@ -3,5 +3,5 @@ export { countFailures, persistentFailures, neighborsOf } from "./probe-plan.ts"
 export { echoAddressOf } from "./ranges.ts";
 export { localPorts, overlayPort, podNetworkPorts, routeProbePort } from "./overlay-port.ts";
 export { isPrivateIp, type MeshMember, parseNetworkRecord, inSameSite } from "./paths/member.ts";
-export { byName, inSameSegment } from "./paths/plan.ts";
+export { byName, inSameSegment, mustEncryptHop } from "./paths/plan.ts";
 export { OutlierDetector } from "./outliers/outlier-detector.ts";

@@ -1,6 +1,7 @@
 export { createPodNetwork, listenersOf } from "./network.ts";
 export type { NodePodNetwork, PodNetworkOptions } from "./network.ts";
 export { findBlockingFirewalls } from "./firewall/host-firewalls.ts";
+export { PublishedPortFilter } from "./firewall/published-ports.ts";
 export type { PodProbe } from "./probe.ts";
 export { type AppliedPath, Mesh } from "./paths/mesh.ts";
 export { readDnsClient, readHostPorts, recordDnsClient } from "./pool.ts";

@@ -1,6 +1,8 @@
 /** `up` asks before it empties a variable, or gives a service an empty volume in the place of data. */
 import { describe, expect, test } from "bun:test";
+import { resourceReferences } from "#api/client/index.ts";
 import { localVolumeAnnotations } from "#api/index.ts";
+import { firewalledLabel, hostFirewallAnnotation } from "#api/kubun/index.ts";
 import { previewUp, readClusterInventory } from "#features/compose/api/index.ts";
 import { convertTestProject } from "#features/compose/api/test-project.ts";
 import { listReleases } from "#features/releases/api/index.ts";
@@ -135,4 +137,29 @@ describe("a volume name that another project uses", () => {
     await deploy(project, "ten", { name: "music" });
     expect(project.warnings.filter((each) => each.includes("music"))).toHaveLength(1);
   });
+});
+
+test("a port from before the upgrade closes only after a confirmation, and so does a rollback open it", async () => {
+  const project = new Project();
+  const services = { web: { restart: "always", ports: ["8097:80"] } };
+  const [handle, conversion, options] = await project.prepare(services);
+  const { objects, ...web } = conversion.services.get("web")!;
+  const unlabeled = JSON.parse(JSON.stringify(objects).replaceAll(`,"${firewalledLabel}":"true"`, ""));
+  const old = { ...conversion, services: new Map([["web", { ...web, objects: unlabeled }]]), retarget: () => old };
+  await project.submit([handle, old, options]);
+  expect(await project.risks(await project.prepare(services))).toEqual([]);
+
+  const node = { name: cluster.leader!.name };
+  const annotate = (text) =>
+    cluster.client.patch(
+      resourceReferences.nodes,
+      node,
+      { metadata: { annotations: { [hostFirewallAnnotation]: text } } },
+      { type: "merge" },
+    );
+  await annotate("{}");
+  await expect(project.up(services)).rejects.toThrow("web-ports: port 8097 will follow the firewall of its node");
+  await project.up(services, { accepted: "all" });
+  await annotate(null);
+  expect((await project.planRollback()).risks).toEqual([{ type: "open", name: "web-ports", items: ["8097"] }]);
 });

@@ -10,6 +10,7 @@ import { sharedImages } from "./images.ts";
 import { kubelet, nodeAgents } from "./kubelet.ts";
 import { localView } from "./local-view.ts";
 import { allNamespaces, allNodes, networkPolicies, peerRoutes } from "./network.ts";
+import { publishedPorts } from "./published-ports.ts";
 import { containerRuntime } from "./runtime.ts";
 import { kubeletSetup, ownPodCidr } from "./setup.ts";
 import { kubeletComposition, type KubeletComposition } from "./environment.ts";
@@ -24,6 +25,7 @@ export const kubeletComponents: ComponentList = [
   cloudMetadataGrants,
   peerRoutes,
   networkPolicies,
+  publishedPorts,
   sharedImages,
   kubelet,
   localView,

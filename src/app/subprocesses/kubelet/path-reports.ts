@@ -2,7 +2,7 @@
 import type { PodPath } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import { ipFamilyOf } from "#lib/base/index.ts";
-import { type MeshMember, overlayPort, inSameSegment, inSameSite } from "#node/network/index.ts";
+import { inSameSegment, inSameSite, type MeshMember, mustEncryptHop, overlayPort } from "#node/network/index.ts";
 import { type AppliedPath, findBlockingFirewalls } from "#node/network/io.ts";
 
 /** The summary has only the first few names and no counts, so that it rarely changes when a node joins. */
@@ -42,15 +42,41 @@ export function explainBlockedPaths(
   return Promise.all(first.map((path) => explainClosedPath(self, path)));
 }
 
+/** Reports the paths from before an upgrade that could not be encrypted. */
+export function explainExposedPaths(self: MeshMember, paths: readonly AppliedPath[]): readonly ComponentProblem[] {
+  const exposed = paths.filter(
+    ({ peer, relay, hops: [{ encapsulation }] }) =>
+      !relay && (encapsulation === "vxlan" || encapsulation === "routes") && mustEncryptHop(self, peer),
+  );
+  return exposed.slice(0, problemsMax).map(({ peer }) => ({
+    code: "PodTrafficUnencrypted",
+    detail: `The traffic to node ${peer.name} is not encrypted.`,
+    remedy: encryptionRemedyOf(self, peer, false),
+  }));
+}
+
+function encryptionRemedyOf(self: MeshMember, peer: MeshMember, isForced: boolean): string {
+  const { name, record } = self.record?.wireguard ? peer : self;
+  if (record === undefined) return `${name} has published no key. Make sure that it can reach the API server.`;
+  if (record.wireguard) return `Upgrade ${name}.`;
+  const alternative = isForced
+    ? ""
+    : " If the network between the two is trusted, start one of them with --pod-network vxlan.";
+  return `${name} has no WireGuard. Use a kernel with that module, or install the wireguard-go package there.${alternative}`;
+}
+
 async function explainClosedPath(self: MeshMember, { peer, hops }: AppliedPath): Promise<ComponentProblem> {
   const fault = `Pods on this node cannot reach pods on node ${peer.name}`;
   if (hops[0].encapsulation === "blocked") {
-    const { name, record } = self.record?.wireguard ? peer : self;
-    const remedy = record
-      ? `${name} has no WireGuard. Use a kernel with that module, or install the wireguard-go package there`
-      : `${name} has published no key. Make sure that it can reach the API server`;
-    const detail = `${fault}: --pod-network wireguard forbids unencrypted traffic.`;
-    return { code: "PodNetworkBroken", detail, remedy: `${remedy}.` };
+    const isForced = [self, peer].some(({ record }) => record?.mode === "wireguard") || !self.record || !peer.record;
+    const reason = isForced
+      ? "--pod-network wireguard forbids unencrypted traffic"
+      : "it would go unencrypted to a public address";
+    return {
+      code: "PodNetworkBroken",
+      detail: `${fault}: ${reason}.`,
+      remedy: encryptionRemedyOf(self, peer, isForced),
+    };
   }
   const ports = [{ protocol: "udp", number: overlayPort }] as const;
   const address = peer.addresses[0]!;

@@ -21,7 +21,7 @@ import {
 import { byName, localPorts, type MeshMember, overlayPort, routeProbePort } from "#node/network/index.ts";
 import type { AppliedPath, Mesh } from "#node/network/io.ts";
 import { meshMemberOf, hostPodCidrsOf } from "./members.ts";
-import { explainBlockedPaths, summarizePeerPaths } from "./path-reports.ts";
+import { explainBlockedPaths, explainExposedPaths, summarizePeerPaths } from "./path-reports.ts";
 
 type OwnMesh = Pick<Mesh, keyof Mesh>;
 
@@ -155,7 +155,7 @@ export class PeerRoutes {
       const cancel = this.#options.world.clock.after(summaryDelayMs, () => this.#annotate(podPathsAnnotation, text));
       this.#summary = { text, cancel };
     }
-    this.#closedPaths = await explainBlockedPaths(self, paths);
+    this.#closedPaths = [...(await explainBlockedPaths(self, paths)), ...explainExposedPaths(self, paths)];
   }
 
   #annotate(name: string, text: string): void {

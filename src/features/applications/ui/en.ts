@@ -134,6 +134,9 @@ export const applicationEnglish = {
       `Switch ${path} in ${name} from ${from} to ${to}. The old data is kept, but not copied.`,
     move: (name, [from, to]) => `Start ${name} without its data. The new image keeps data in ${to}, not in ${from}.`,
     split: (name, items) => `Create the volume ${name} empty. It does not share the files of ${items.join(", ")}.`,
+    close: (name, items) =>
+      `Apply the node's firewall to port ${items.join(", ")} of ${name}, and answer only where it runs.`,
+    open: (name, items) => `Open port ${items.join(", ")} of ${name} to everyone, whatever a node's firewall says.`,
     blank: (name, items) => `Empty ${items.join(", ")} in ${name}, wholly or in part. A variable may be missing.`,
     route: (name, items) => `Serve ${name} without its ${items.join(", ")}.`,
     host: (name, items) =>

@@ -137,6 +137,9 @@ export const applicationKorean: typeof applicationEnglish = {
       `${name} 서비스를 기존 데이터 없이 시작합니다. 새 이미지의 데이터 경로가 바뀌었습니다(${from} → ${to}).`,
     split: (name, items) =>
       `${name} 볼륨을 빈 상태로 만듭니다. ${items.join(", ")} 프로젝트와 파일을 공유하지 않습니다.`,
+    close: (name, items) =>
+      `${name}의 ${items.join(", ")} 포트에 노드의 방화벽을 적용하고, 실행 중인 노드에서만 응답합니다.`,
+    open: (name, items) => `노드의 방화벽과 관계없이 ${name}의 ${items.join(", ")} 포트를 모두에게 엽니다.`,
     blank: (name, items) => `${name}의 ${items.join(", ")} 값 전체나 일부를 비웁니다. 변수가 빠졌을 수 있습니다.`,
     route: (name, items) => `${name} 경로를 보호(${items.join(", ")}) 없이 공개합니다.`,
     host: (name, items) =>

@@ -44,6 +44,7 @@ export {
   readProjectPins,
 } from "./run/images.ts";
 export {
+  emptyIfDenied,
   isOneOff,
   ProjectObserver,
   servicePodsOf,

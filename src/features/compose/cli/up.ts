@@ -14,6 +14,7 @@ import {
 } from "../api/index.ts";
 import { riskFlag, projectFlags, timeoutFlag, timeoutSecondsOf } from "./flags.ts";
 import { ProjectLogs } from "./follow-logs.ts";
+import { describePublishedPorts } from "./port-notes.ts";
 import { planProjectDeployment, type PrepareOptions, type ProjectDeployment } from "./prepare.ts";
 import {
   connectToProject,
@@ -101,6 +102,8 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
     const start = async (): Promise<void> => {
       const number = await deploy(conversion);
       if (number) notify(describeNewRelease(number, waits, "agent compose history"));
+      if (services.some((name) => project.services[name]!.ports?.length))
+        io.error(await describePublishedPorts(connection.handle, number !== undefined));
       io.error(describeAddresses(conversion, services));
     };
     if (options.detach || waits) return start();

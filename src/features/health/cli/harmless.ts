@@ -45,7 +45,8 @@ export const harmlessAnnotations = wordsOf(`
   ingressclass.kubernetes.io/is-default-class kubernetes.io/config.mirror kubernetes.io/config.source
   kubernetes.io/ingress.class kubernetes.io/service-account.name kubun.dev/announced-by kubun.dev/auto-rollback
   kubun.dev/awaiting-reconnect kubun.dev/class-aliases kubun.dev/cni-plugins kubun.dev/evict-one-at-a-time
-  kubun.dev/fence-after kubun.dev/heartbeat-grace-seconds kubun.dev/hosts kubun.dev/image-quota kubun.dev/issuer
+  kubun.dev/fence-after kubun.dev/heartbeat-grace-seconds kubun.dev/host-firewall kubun.dev/hosts
+  kubun.dev/image-quota kubun.dev/issuer
   kubun.dev/loaded-images kubun.dev/mixed-release kubun.dev/network-segments kubun.dev/not-after
   kubun.dev/pod-network kubun.dev/pod-paths kubun.dev/renew-at kubun.dev/replace-before-eviction
   kubun.dev/replicas-before-stop kubun.dev/retained-images kubun.dev/route-errors kubun.dev/self-cordoned

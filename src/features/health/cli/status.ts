@@ -13,11 +13,14 @@ import {
   podSummary,
 } from "#api/index.ts";
 import {
+  describeFilteredPort,
+  type FilteredPort,
+  findFilteredPorts,
   isSuspended,
-  type PodPath,
   podNetworkPathsOf,
-  type ServerPath,
+  type PodPath,
   serverNetworkPathsOf,
+  type ServerPath,
 } from "#api/kubun/index.ts";
 import { type CoreClusterState, type Problem, type ProblemCatalog, selectProblems } from "#api/problems/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
@@ -99,6 +102,8 @@ export interface ClusterStatus {
   /** Workers that cannot be promoted to servers until they can connect to and from every server. */
   readonly awaitingPeering?: readonly string[];
   readonly nodes: readonly NodeStatusRow[];
+  /** Published ports that no rule of their node's firewall names. That may be intended, so it is no problem. */
+  readonly filteredPorts?: readonly FilteredPort[];
   /** Lists that could not be read, so their problems are unknown. */
   readonly unread: readonly string[];
   readonly pods: { readonly running: number; readonly total: number; readonly notReady: readonly PodStatusRow[] };
@@ -365,6 +370,7 @@ async function clusterStatus(
     .filter(([source, error]) => !isOutOfScope(source, error))
     .map(([source, error]) => ({ source, cause: errorMessage(error) }));
   const holder = members.find(({ apiAddress }) => apiAddress !== undefined);
+  const filteredPorts = findFilteredPorts(state);
   const cluster: ClusterStatus = {
     server: upstream?.current ?? server,
     ...(holder && !isLeaderless && { apiAddress: { address: holder.apiAddress!, holder: holder.name } }),
@@ -375,6 +381,7 @@ async function clusterStatus(
     ...(voters.length === 1 && members.length > 1 && { onlyVoter: voters[0]!.name }),
     ...(awaitingPeering.length > 0 && { awaitingPeering }),
     nodes: summarizeNodes(state.nodes ?? []),
+    ...(filteredPorts.length > 0 && { filteredPorts }),
     unread: failures.map(([source]) => source),
     pods: summarizePods(state.pods ?? [], state.nodes ?? []),
   };
@@ -443,6 +450,7 @@ export function formatStatus(
     ...(cluster ? [formatCluster(cluster)] : []),
     ...(worker ? [formatWorker(worker, node?.agent?.components)] : []),
     formatPodNetworkPaths(cluster?.nodes ?? [{ name: node?.nodeName ?? "", ...worker }]),
+    ...(cluster?.filteredPorts ?? []).slice(0, problemsShownMax).map((each) => `\n${describeFilteredPort(each)}\n`),
     ...(problem === undefined ? [] : [line("API server", node?.agent?.isStarting ? "has not started yet" : problem)]),
     ...selectProblems(problems, problemsShownMax).map((each) => `\n${formatProblem(catalog, each, nowMs)}`),
     ...(more > 0 ? [`\n${more} more problems: ${formatUserCommand("agent status -o yaml")}\n`] : []),

@@ -21,3 +21,4 @@ export * from "./submit.ts";
 export { authorsOf, findAuthorRisks, findHostRisks, unknownAuthor } from "./tenant-risks.ts";
 export { type Blanks, hiddenWordPrefix } from "./variable-risks.ts";
 export { volumeRisksOf } from "./volume-risks.ts";
+export { portRisksOf } from "./port-risks.ts";

@@ -16,13 +16,27 @@ export interface Risk {
    * | `split` | volume | projects | these projects may have a volume of that name, which is not shared |
    * | `blank` | workload | variables or files | a value loses all or part of its text |
    * | `route` | host and path | protections | the route loses these protections |
+   * | `close` | Service or workload | ports | the host's firewall begins to apply, and other nodes stop answering |
+   * | `open` | Service or workload | ports | a rollback lets the ports pass the host's firewall |
    * | `host` | Ingress | hosts | a release or a stored variable of another user may have chosen these hosts |
    * | `author` | user | settings | an administrator's release would carry what this user has chosen |
    * | `secret` | workload or Secret | variables | a rollback reverts a value that may have been revoked |
    * | `image` | workload | paths | a rollback opens data that newer code may have migrated |
    */
   readonly type:
-    "writer" | "detach" | "replace" | "move" | "split" | "blank" | "route" | "host" | "author" | "secret" | "image";
+    | "writer"
+    | "detach"
+    | "replace"
+    | "move"
+    | "split"
+    | "blank"
+    | "route"
+    | "close"
+    | "open"
+    | "host"
+    | "author"
+    | "secret"
+    | "image";
   readonly name: string;
   readonly items: readonly string[];
 }
@@ -52,6 +66,8 @@ export function describeRisk({ type, name, items }: Risk): string {
     split: `the volume ${name} starts empty, although the project ${list} may have one of that name; to share files, use a bind mount or NFS`,
     blank: `${name}: ${list} would become empty, or lose the value of a variable; is an env file missing?`,
     route: `${name} is served without its ${list}`,
+    close: `${name}: port ${list} will follow the firewall of its node, and answer only where it runs unless x-kubun.all_nodes is set`,
+    open: `${name}: port ${list} will be open to everyone who reaches a node, whatever its firewall says`,
     host: `the Ingress ${name} is applied for ${list} with your permissions; other users of the namespace can make its releases and store its variables`,
     author: `${list} would come from ${name}, and not from you; check what you are deploying`,
     secret: `${name} reverts ${list}; an old password or key may no longer be valid`,

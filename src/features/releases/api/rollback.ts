@@ -25,6 +25,7 @@ import {
 import { redeploymentOf, defaultRollbackTarget, isCompletedRelease, type Release } from "./release.ts";
 import type { RollbackOptions } from "./request.ts";
 import { persistentMountsOf } from "./persistent-mounts.ts";
+import { portRisksOf } from "./port-risks.ts";
 import { type Risk, rollbackRisksOf } from "./risks.ts";
 import { authorsOf, findAuthorRisks, findHostRisks } from "./tenant-risks.ts";
 import { contentHashOf } from "./settings.ts";
@@ -84,7 +85,10 @@ export async function planRollback(
   const workloads = manifests.filter(isWorkload);
   const tasks = workloads.filter((each) => application.isTask(each, manifests, present));
   const notRerun = tasks.map(({ metadata }) => metadata.name!);
-  const reverted = rollbackRisksOf(lastRun, plan.manifests).filter(({ name }) => !notRerun.includes(name));
+  const reverted = [
+    ...rollbackRisksOf(lastRun, plan.manifests),
+    ...portRisksOf("open", lastRun ?? [], plan.manifests),
+  ].filter(({ name }) => !notRerun.includes(name));
   // An automatic rollback adds nothing if it returns to exactly what was running.
   const failed = releases.findLast(({ rollbackTo }) => rollbackTo === undefined);
   const authors = isAutomatic && failed?.replaces === target.number ? [] : authorsOf(state, target);

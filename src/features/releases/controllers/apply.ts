@@ -75,7 +75,8 @@ export async function planIntent(driver: ReleaseDriver, intent: Intent): Promise
       ),
     async rollOut(rollout) {
       if (intent.isAutomatic)
-        for (const risk of reverted.filter(({ type }) => type === "image")) driver.warn(describeRisk(risk));
+        for (const risk of reverted.filter(({ type }) => type === "image" || type === "open"))
+          driver.warn(describeRisk(risk));
       else await (await ImagePins.read(driver)).rollBack(driver, workloads.flatMap(workloadImagesOf));
       await driver.restore(rollout, tasks);
     },

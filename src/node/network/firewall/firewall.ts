@@ -1,7 +1,8 @@
 /** The interface that each kind of host firewall implements. */
 import { createHash } from "node:crypto";
 import type { IpFamily } from "#lib/base/index.ts";
-import { type AcceptRule, ruleCommentPrefix, type FirewallPort, type PodTraffic } from "./plan.ts";
+import type { PortRange, PublishedPorts } from "./input-mirror.ts";
+import { type AcceptRule, ruleCommentPrefix, type PodTraffic } from "./plan.ts";
 
 export interface Firewall {
   /** The firewall's name in messages. */
@@ -15,12 +16,17 @@ export interface Firewall {
   withdraw(traffic: PodTraffic): Promise<void>;
   /** Returns the shell command that opens the given host ports, or undefined if this firewall blocks none. */
   commandToOpen(ports: PortsToOpen): Promise<string | undefined>;
+  /**
+   * Applies the rules for incoming traffic to the ports too. If the firewall denies by default, returns the ports that
+   * its rules name.
+   */
+  mirrorInput(published: PublishedPorts): Promise<readonly PortRange[] | undefined>;
 }
 
 export interface PortsToOpen {
   readonly family: IpFamily;
-  /** All ports have the same protocol. */
-  readonly ports: readonly FirewallPort[];
+  /** All ports have the same protocol. Both fields may be placeholders. */
+  readonly ports: readonly { readonly protocol: string; readonly number: number | string }[];
   /** The only address or CIDR that may reach the ports. Defaults to any address. */
   readonly from?: string;
 }

@@ -8,6 +8,8 @@ import { runProgram } from "#lib/base/io.ts";
 import { NftSocket } from "#lib/netlink/index.ts";
 import { findHostProgram } from "#lib/linux/io.ts";
 import { type Firewall, selectByFamily, type PortsToOpen } from "./firewall.ts";
+import type { PortRange, PublishedPorts } from "./input-mirror.ts";
+import { NftTable } from "./nftables.ts";
 import type { PodTraffic } from "./plan.ts";
 
 export const firewalldTable = "firewalld";
@@ -48,6 +50,10 @@ export class Firewalld implements Firewall {
     if (own.length === 0) return;
     await inTrustedZone([`--remove-source=${source}`]);
     await changeRules("remove", own);
+  }
+
+  mirrorInput(published: PublishedPorts): Promise<readonly PortRange[] | undefined> {
+    return new NftTable("inet", firewalldTable).mirrorInput(published, { deniesByDefault: true });
   }
 
   async commandToOpen({ family, ports, from }: PortsToOpen): Promise<string> {

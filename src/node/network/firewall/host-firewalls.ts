@@ -2,12 +2,11 @@
  * Detects the host's firewalls, and keeps one IP family's pod traffic allowed in each
  * (docs/internals/networking.md#host-firewalls).
  */
-import { existsSync, readFileSync } from "node:fs";
 import { type Diagnosis, errorMessage, type IpFamily, type Logger } from "#lib/base/index.ts";
 import { NftSocket } from "#lib/netlink/index.ts";
-import { type Firewall, selectByFamily, type PortsToOpen } from "./firewall.ts";
+import { type Firewall, type PortsToOpen } from "./firewall.ts";
 import { Firewalld, firewalldTable } from "./firewalld.ts";
-import { Iptables } from "./iptables.ts";
+import { hasLegacyTable, Iptables } from "./iptables.ts";
 import { NftTable } from "./nftables.ts";
 import type { PodTraffic } from "./plan.ts";
 
@@ -92,19 +91,20 @@ function withFallback(iptables: Firewall, table: Firewall): Firewall {
     admit: (traffic) => either((firewall) => firewall.admit(traffic)),
     withdraw: (traffic) => either((firewall) => firewall.withdraw(traffic)),
     commandToOpen: (ports) => either((firewall) => firewall.commandToOpen(ports)),
+    mirrorInput: (published) => either((firewall) => firewall.mirrorInput(published)),
   };
 }
 
-/**
- * Reads procfs, because running iptables would load the table as a side effect. If the iptables command is not
- * installed, the table is almost always empty.
- */
-function legacyFirewallOf(family: IpFamily): readonly Firewall[] {
-  const path = `/proc/thread-self/net/${selectByFamily(family, "ip_tables_names", "ip6_tables_names")}`;
+/** If the iptables command is not installed, the table is almost always empty. */
+export function legacyFirewallOf(family: IpFamily): readonly Firewall[] {
   const firewall = new Iptables("legacy");
-  const isLoaded = existsSync(path) && /^filter$/m.test(readFileSync(path, "utf8"));
-  return isLoaded && firewall.programFor(family) !== undefined ? [firewall] : [];
+  return hasLegacyTable(family, "filter") && firewall.programFor(family) !== undefined ? [firewall] : [];
 }
+
+export const firewallsOf = (family: IpFamily): readonly Firewall[] => [
+  ...firewallsOfNftables(family, new Firewalld()),
+  ...legacyFirewallOf(family),
+];
 
 /**
  * Returns the firewalls that block ports on this host, and the shell command that opens `ports` in those firewalls.
@@ -113,7 +113,7 @@ function legacyFirewallOf(family: IpFamily): readonly Firewall[] {
 export async function findBlockingFirewalls(
   ports: PortsToOpen,
 ): Promise<{ readonly firewalls: string; readonly command: string } | undefined> {
-  const all = [...firewallsOfNftables(ports.family, new Firewalld()), ...legacyFirewallOf(ports.family)];
+  const all = firewallsOf(ports.family);
   // A firewall that cannot be read is reported by `admit`.
   const commands = await Promise.all(all.map((firewall) => firewall.commandToOpen(ports).catch(() => undefined)));
   const names = all.flatMap(({ name }, index) => {

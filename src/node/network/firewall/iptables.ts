@@ -2,11 +2,13 @@
  * The iptables `filter` table, which Docker and ufw also use. kubun changes the table through the iptables command,
  * because iptables refuses to list a table that contains rules written by another tool.
  */
+import { existsSync, readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { formatCidr, type IpFamily } from "#lib/base/index.ts";
 import { runProgram } from "#lib/base/io.ts";
 import { findHostProgram } from "#lib/linux/io.ts";
 import { jumpRuleCommentOf, type Firewall, selectByFamily, type PortsToOpen } from "./firewall.ts";
+import { mirrorIptables, mirrorPrefix, type PortRange, type PublishedPorts } from "./input-mirror.ts";
 import {
   type AcceptRule,
   acceptRuleIndexOf,
@@ -52,14 +54,37 @@ export class Iptables implements Firewall {
     return `${basename(program)} -I INPUT ${from ? `-s ${from} ` : ""}-p ${protocol} -m multiport --dports ${numbers} -j ACCEPT`;
   }
 
+  async mirrorInput(published: PublishedPorts): Promise<readonly PortRange[] | undefined> {
+    const program = this.programFor(published.clusterCidr.family)!;
+    const chains = await readChains(program);
+    const find = (name: string): FirewallChain => chains.get(name) ?? { policy: "accept", rules: [] };
+    const { commands, fingerprint, named } = mirrorIptables(chains, published);
+    // Listing a legacy table would load it.
+    const isAbsent = this.#variant === "legacy" && !hasLegacyTable(published.clusterCidr.family, "mangle");
+    const mangle = isAbsent ? parseChains("") : await readChains(program, "mangle");
+    const entries =
+      mangle.get("PREROUTING")?.rules.filter(({ comment }) => comment.startsWith(`${mirrorPrefix} `)) ?? [];
+    const own = [...mangle.keys()].filter((name) => name.startsWith(mirrorPrefix));
+    const isRight = commands.length === 0 ? own.length === 0 : entries.some(({ comment }) => comment === fingerprint);
+    const unused = own.filter((name) => !commands.includes(`:${name} - [0:0]`));
+    // Declaring a chain flushes it.
+    const lines = [
+      ...unused.map((name) => `:${name} - [0:0]`),
+      ...commands,
+      ...entries.map(({ text }) => `-D ${text}`),
+      ...unused.map((name) => `-X ${name}`),
+    ];
+    if (!isRight) await restore(program, "mangle", lines);
+    return acceptRuleIndexOf(find("INPUT"), find) === undefined ? undefined : named;
+  }
+
   async #repair(traffic: PodTraffic, isWanted: boolean): Promise<boolean> {
     const program = this.programFor(traffic.podCidr.family);
     if (program === undefined)
       throw new Error(`${this.name} rules are active, but the ${this.name} command is not installed`);
     const commands = planIptablesCommands(await readChains(program), traffic, isWanted);
     if (commands.length === 0) return false;
-    const input = ["*filter", ...commands, "COMMIT", ""].join("\n");
-    await runProgram([`${program}-restore`, "--noflush", "-w", "5"], { input });
+    await restore(program, "filter", commands);
     return true;
   }
 }
@@ -123,7 +148,19 @@ export function planIptablesCommands(
   });
 }
 
-const readChains = async (program: string) => parseChains((await runProgram([program, "-w", "5", "-S"])).stdout);
+const readChains = async (program: string, table = "filter") =>
+  parseChains((await runProgram([program, "-w", "5", "-t", table, "-S"])).stdout);
+
+const restore = (program: string, table: string, lines: readonly string[]): Promise<unknown> =>
+  runProgram([`${program}-restore`, "--noflush", "-w", "5"], {
+    input: [`*${table}`, ...lines, "COMMIT", ""].join("\n"),
+  });
+
+/** Reads procfs, because running iptables would load the table as a side effect. */
+export function hasLegacyTable(family: IpFamily, table: string): boolean {
+  const path = `/proc/thread-self/net/${selectByFamily(family, "ip_tables_names", "ip6_tables_names")}`;
+  return existsSync(path) && readFileSync(path, "utf8").split("\n").includes(table);
+}
 
 const connectionStates = { established: "RELATED,ESTABLISHED", translated: "DNAT" } as const;
 

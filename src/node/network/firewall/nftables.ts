@@ -3,6 +3,8 @@
  * adds its chain to that table.
  */
 import type { IpFamily } from "#lib/base/index.ts";
+import { runProgram } from "#lib/base/io.ts";
+import { findHostProgram } from "#lib/linux/io.ts";
 import {
   type Expression,
   hookNumbers,
@@ -14,6 +16,7 @@ import {
   type TableFamily,
 } from "#lib/netlink/index.ts";
 import { jumpRuleCommentOf, type Firewall, selectByFamily, type PortsToOpen } from "./firewall.ts";
+import { mirrorNftables, mirrorPrefix, type NftObject, type PortRange, type PublishedPorts } from "./input-mirror.ts";
 import {
   type AcceptRule,
   acceptRuleIndexOf,
@@ -25,6 +28,9 @@ import {
 } from "./plan.ts";
 
 const familyKeywords = { IPv4: "ip", IPv6: "ip6", inet: "inet" } as const;
+
+export const mirrorTableOf = (family: IpFamily, table: string): string =>
+  `${mirrorPrefix}${selectByFamily(family, 4, 6)}-${table}`;
 
 export class NftTable implements Firewall {
   readonly name: string;
@@ -59,6 +65,50 @@ export class NftTable implements Firewall {
       .filter(({ name }) => /^[\w.-]+$/.test(table + name))
       .map(({ name }) => `nft 'insert rule ${familyKeywords[this.#family]} ${table} ${name} ${rule}'`);
     return commands.join(" && ") || undefined;
+  }
+
+  async mirrorInput(
+    published: PublishedPorts,
+    { deniesByDefault = false } = {},
+  ): Promise<readonly PortRange[] | undefined> {
+    const { family } = published.clusterCidr;
+    const target = { family: familyKeywords[this.#family], table: mirrorTableOf(family, this.#table) };
+    using socket = new NftSocket(this.#family);
+    const find = (name: string) => ({ policy: "accept", rules: socket.rules(this.#table, name) }) as const;
+    const bases = socket
+      .chains()
+      .filter(({ table, hook }) => table === this.#table && hook === hookNumbers.input)
+      .map(({ name, policy }) => ({ ...find(name), policy }));
+    const denies = deniesByDefault || bases.some((chain) => acceptRuleIndexOf(chain, find) !== undefined);
+    const mayRefuse = bases.some(({ policy, rules }) => policy === "drop" || rules.length > 0);
+    const remove = (): void => {
+      if (socket.table(target.table)) socket.commit(new NftBatch(family, this.#family).deleteTable(target.table));
+    };
+    if (published.ports.length === 0 || !mayRefuse) remove();
+    if (!denies && (published.ports.length === 0 || !mayRefuse)) return undefined;
+    const program = findHostProgram("nft");
+    if (program === undefined) throw new Error("the nft command is not installed");
+    const { stdout } = await runProgram([
+      program,
+      "--json",
+      "--stateless",
+      "list",
+      "table",
+      target.family,
+      this.#table,
+    ]);
+    const listing = (JSON.parse(stdout) as { readonly nftables: readonly NftObject[] }).nftables;
+    const { commands, fingerprint, named } = mirrorNftables(listing, target, published);
+    if (commands.length === 0) remove();
+    else if (
+      !socket.table(target.table) ||
+      !socket.rules(target.table).some(({ comment }) => comment === fingerprint)
+    ) {
+      const table = { family: target.family, name: target.table };
+      const nftables = [{ add: { table } }, { delete: { table } }, { add: { table } }, ...commands];
+      await runProgram([program, "--json", "--file", "-"], { input: JSON.stringify({ nftables }) });
+    }
+    return denies ? named : undefined;
   }
 
   #repair(traffic: PodTraffic, isWanted: boolean): boolean {

@@ -78,7 +78,7 @@ export interface FirewallChain {
 /** ufw logs packets as blocked from this chain onward. */
 const ufwEpilogue = /^ufw6?-after-/;
 /** This chain ends with a reject, but packets addressed to the host return before they reach the reject. */
-const ufwForeignDestinations = "ufw-not-local";
+export const ufwForeignDestinations = "ufw-not-local";
 /** The kernel's maximum jump depth. */
 const depthMax = 16;
 

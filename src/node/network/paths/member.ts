@@ -63,6 +63,11 @@ const networkRecordSchema = v.object({
   /** X25519 public key that authenticates probes. */
   probeKey: keySchema,
   wireguard: v.optional(v.object({ ...publicKeySchema.entries, inKernel: v.boolean() })),
+  /**
+   * Absent up to 6773f193d, which sends unencrypted traffic to any address. `inherited` marks a node that was upgraded
+   * from such a version.
+   */
+  publicPaths: v.optional(v.picklist(["encrypted", "inherited"])),
   /** Results of probes over plain routes, with pod addresses and no tunnel. */
   routes: measurementsSchema,
   /** Results of probes on the tunnel port. */

@@ -125,6 +125,7 @@ export class Mesh {
       mtu: this.#mtu,
       probeKey: this.#state.probeKey.key,
       wireguard: implementation && { key, proof, inKernel: implementation === "kernel" },
+      publicPaths: this.#state.publicPaths,
       ...this.#measured,
     };
   }

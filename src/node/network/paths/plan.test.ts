@@ -176,3 +176,37 @@ test("a malformed network record is treated as missing", () => {
   ];
   for (const fault of faults) expect(parseNetworkRecord(JSON.stringify({ ...record, ...fault }))).toBeUndefined();
 });
+
+const current = { publicPaths: "encrypted" } as const;
+const upgraded = { publicPaths: "inherited" } as const;
+
+test.each<[string, Partial<NetworkRecord>, Partial<NetworkRecord>, string]>([
+  ["neither has WireGuard", current, current, "blocked"],
+  ["a probe of a plain route has passed", { ...current, routes: { n2: 1500 } }, current, "blocked"],
+  [
+    "both have userspace WireGuard",
+    { ...current, wireguard: program },
+    { ...upgraded, wireguard: program },
+    "wireguard",
+  ],
+  ["one has asked for VXLAN", { ...current, mode: "vxlan" }, current, "vxlan"],
+  ["only one is new", current, upgraded, "blocked"],
+  ["both were upgraded, and one has no WireGuard", { ...upgraded, wireguard: kernel }, upgraded, "vxlan"],
+  ["one is still to be upgraded", { ...upgraded, wireguard: program }, { wireguard: program }, "vxlan"],
+])("the path to a public address if %s", (_, first, second, encapsulation) => {
+  const a = member(1, first);
+  for (const more of [{ addresses: ["203.0.113.2"] }, { publicAddresses: ["203.0.113.2"], sites: ["there"] }]) {
+    const b = member(2, second, more);
+    expect([pathOf(a, b), pathOf(b, a)].map(({ hops }) => hops[0].encapsulation)).toEqual([
+      encapsulation,
+      encapsulation,
+    ]);
+  }
+});
+
+test("an unencrypted tunnel within a site is never tried at a public address", () => {
+  const all = [member(1, current), member(2, current, { publicAddresses: ["203.0.113.2"] })];
+  const input = inputOf(all[0]!, all);
+  const targets = planProbeTargets(input, planPaths(input), new Set(input.peers));
+  expect(targets.find(({ carrier }) => carrier === "tunnel")?.candidates).toMatchObject([{ address: "172.16.0.2" }]);
+});

@@ -7,7 +7,7 @@
  */
 import { getKey } from "#lib/base/index.ts";
 import type { Encapsulation } from "../types.ts";
-import { type MeshMember, inSameSite } from "./member.ts";
+import { inSameSite, isPrivateIp, type MeshMember } from "./member.ts";
 
 /** A direct connection between two nodes. */
 export interface Hop {
@@ -50,7 +50,7 @@ export function planPaths({ self, peers, mustEncrypt }: PathPlanInput): readonly
 
 function planPath(self: MeshMember, peer: MeshMember, servers: readonly MeshMember[]): MeshPath {
   const hop = planHop(self, peer);
-  const needsRelay = hop.state !== "open" && hop.encapsulation !== "blocked";
+  const needsRelay = hop.state !== "open" || hop.encapsulation === "blocked";
   return (needsRelay ? planRelay(self, peer, servers) : undefined) ?? { peer, hops: [hop] };
 }
 
@@ -82,8 +82,28 @@ const bothMeasurements = (kind: Kind, a: MeshMember, b: MeshMember) => [
 ];
 
 function planHop(a: MeshMember, b: MeshMember): Hop {
-  if (usesRoutes(a, b)) return { encapsulation: "routes", mtu: mtuOf("routes", a, b), state: "open" };
-  return { encapsulation: chooseTunnel(a, b), mtu: mtuOf("tunnels", a, b), state: stateOfTunnel(a, b) };
+  const usual = usesRoutes(a, b) ? "routes" : chooseTunnel(a, b);
+  const encapsulation = usual !== "wireguard" && mustEncryptHop(a, b) ? chooseForPublicHop(a, b, usual) : usual;
+  if (encapsulation === "routes") return { encapsulation, mtu: mtuOf("routes", a, b), state: "open" };
+  return { encapsulation, mtu: mtuOf("tunnels", a, b), state: stateOfTunnel(a, b) };
+}
+
+/** Reports whether either end would send to a public address, and neither has asked for unencrypted traffic. */
+export function mustEncryptHop(a: MeshMember, b: MeshMember): boolean {
+  const addressOf = (from: MeshMember, to: MeshMember): string =>
+    (inSameSite(from, to) ? undefined : (getKey(from.serverAddresses, to.name) ?? to.publicAddresses[0])) ??
+    to.addresses[0]!;
+  return !allowsCleartext(a, b) && ![addressOf(a, b), addressOf(b, a)].every(isPrivateIp);
+}
+
+export const allowsCleartext = (a: MeshMember, b: MeshMember): boolean =>
+  requestsEncapsulation("vxlan", a, b) || requestsEncapsulation("routes", a, b);
+
+/** Two nodes from before the upgrade keep their path if they cannot encrypt it, which `path-reports.ts` reports. */
+function chooseForPublicHop(a: MeshMember, b: MeshMember, usual: Encapsulation): Encapsulation {
+  const records = [a.record!, b.record!];
+  if (records.every(({ wireguard, publicPaths }) => wireguard && publicPaths)) return "wireguard";
+  return records.some(({ publicPaths }) => publicPaths === "encrypted") ? "blocked" : usual;
 }
 
 function usesRoutes(a: MeshMember, b: MeshMember): boolean {

@@ -5,7 +5,7 @@ import { type Diagnosis, equalJson, errorMessage, type World } from "#lib/base/i
 import { replaceFileSync } from "#lib/base/io.ts";
 import { decodeJson, dictionary, type Infer } from "#lib/base/schema/index.ts";
 import { type KeyPair, keyPairOf } from "./keys.ts";
-import { endpointSchema } from "./member.ts";
+import { endpointSchema, type NetworkRecord } from "./member.ts";
 
 const meshStateSchema = v.object({
   /** Detects a cloned machine, which must generate its own keys. */
@@ -17,6 +17,8 @@ const meshStateSchema = v.object({
   /** The last credential rotation that has replaced the keys. */
   rotationId: v.optional(v.string()),
   endpoints: dictionary(endpointSchema),
+  /** Absent in a file that 6773f193d or an earlier version has created. */
+  encryptsPublicPaths: v.optional(v.boolean()),
 });
 type State = Infer<typeof meshStateSchema>;
 
@@ -41,6 +43,7 @@ export class StateFile {
       wireguardSeeds: [this.#newSeed()],
       createdMs: world.clock.now(),
       endpoints: {},
+      encryptsPublicPaths: true,
     };
     this.#change({});
   }
@@ -55,6 +58,10 @@ export class StateFile {
 
   get keyAgeMs(): number {
     return Math.abs(this.#world.clock.now() - this.#state.createdMs);
+  }
+
+  get publicPaths(): NetworkRecord["publicPaths"] {
+    return this.#state.encryptsPublicPaths ? "encrypted" : "inherited";
   }
 
   get endpoints(): State["endpoints"] {

@@ -4,8 +4,8 @@
  */
 import { cidrOf, ipFamilyOf, formatIp, getKey, type IpFamily } from "#lib/base/index.ts";
 import { overlayPort, routeProbePort } from "../overlay-port.ts";
-import { type Endpoint, type MeshMember, inSameSite } from "./member.ts";
-import { allowsDirectRoutes, type MeshPath, type PathPlanInput } from "./plan.ts";
+import { type Endpoint, inSameSite, isPrivateIp, type MeshMember } from "./member.ts";
+import { allowsCleartext, allowsDirectRoutes, type MeshPath, mustEncryptHop, type PathPlanInput } from "./plan.ts";
 
 /** What a probe travels over: the tunnel port, or a plain route of one IP family. */
 export type ProbeTransport = "tunnel" | IpFamily;
@@ -59,7 +59,10 @@ export function planProbeTargets(
       return [{ peer, carrier, candidates, gateway, isMetered }];
     });
     if (encapsulation === "routes" && relay === undefined) return routes;
-    return [...routes, { peer, carrier: "tunnel", candidates: candidatesOf(self, peer), isMetered }];
+    // An unencrypted tunnel between private addresses must not fall back to a public one.
+    const staysPrivate = encapsulation === "vxlan" && !allowsCleartext(self, peer) && !mustEncryptHop(self, peer);
+    const candidates = candidatesOf(self, peer).filter(({ address }) => !staysPrivate || isPrivateIp(address));
+    return [...routes, { peer, carrier: "tunnel", candidates, isMetered }];
   });
 }
 

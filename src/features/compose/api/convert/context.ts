@@ -77,6 +77,7 @@ export interface ServiceExtension {
   readonly host?: string | readonly string[];
   readonly port?: number | string;
   readonly node?: string;
+  readonly all_nodes?: boolean;
   readonly schedule?: string;
   readonly timezone?: string;
 }

@@ -172,6 +172,7 @@ function serviceContextOf(context: ConversionContext, name: string): ServiceCont
     host: ["string", "list"],
     port: ["number", "string"],
     node: ["string"],
+    all_nodes: ["boolean"],
     schedule: ["string"],
     timezone: ["string"],
   };

@@ -12,7 +12,7 @@ import {
   preferReadyAnnotation,
   virtualIpAnnotation,
 } from "#api/index.ts";
-import { networkLabelPrefix } from "#api/kubun/index.ts";
+import { firewalledLabel, networkLabelPrefix } from "#api/kubun/index.ts";
 import type { ContainerPort, Protocol, Service, ServiceSpec } from "#api/types/core.v1.ts";
 import type { NetworkPolicy, NetworkPolicySpec } from "#api/types/networking.v1.ts";
 import { expandPortRange } from "../load/short-forms.ts";
@@ -34,6 +34,8 @@ export interface PortExposure {
   readonly hostPorts: readonly ContainerPort[];
   /** True if a Service balances a published port across the ready pods. */
   readonly isBalanced: boolean;
+  /** True if a port answers other machines only on the pod's node, so that a move would cut off its clients. */
+  readonly isLocal: boolean;
 }
 
 interface Published {
@@ -42,7 +44,7 @@ interface Published {
   /** 0 if the cluster chooses the port. */
   readonly port: number;
   readonly address: string | undefined;
-  /** With `mode: host`, only the pod's node answers, so the container sees the client's address. */
+  /** With `mode: host`, the pod itself holds the port. */
   readonly isHostMode: boolean;
 }
 
@@ -54,7 +56,7 @@ export function portExposureOf(context: ServiceContext): PortExposure {
   const own = ports.filter(needsHostPort);
   const balanced = ports.filter((each) => each.port > 0 && !needsHostPort(each));
   const anywhere = ports.filter(({ port }) => port === 0);
-  const fromOutside = ports.filter(({ address }) => !/^(127\.|::1$)/.test(address ?? ""));
+  const fromOutside = ports.filter(({ address }) => isOutsideAddress(address));
   const servicePorts = (list: readonly Published[]) =>
     list.map(({ port, target, protocol }) => ({
       name: `${protocol.toLowerCase()}-${port || target}`,
@@ -62,20 +64,31 @@ export function portExposureOf(context: ServiceContext): PortExposure {
       targetPort: target,
       protocol,
     }));
+  // Another node would hide the client's address. Docker reaches a local cluster only through its first node.
+  const isEverywhere = context.extension.all_nodes ?? localNodeOf(context.target) !== undefined;
+  const policy = (isHostMode = false) => (isEverywhere && !isHostMode ? "Cluster" : "Local");
+  const firewalled = (service: Manifest<Service>): Manifest<Service> => ({
+    ...service,
+    metadata: { ...service.metadata, labels: { ...service.metadata.labels, [firewalledLabel]: "true" } },
+  });
   const loadBalancer: ServiceSpec = {
     type: "LoadBalancer",
+    externalTrafficPolicy: policy(),
     allocateLoadBalancerNodePorts: false,
     ports: servicePorts(balanced),
   };
   const objects = [
     ...nameServicesOf(context),
-    balanced.length > 0 && newServiceObject(context, portsSuffix, loadBalancer, { [onLoopbackAnnotation]: "true" }),
+    balanced.length > 0 &&
+      firewalled(newServiceObject(context, portsSuffix, loadBalancer, { [onLoopbackAnnotation]: "true" })),
     anywhere.length > 0 &&
-      newServiceObject(context, "-node-ports", {
-        type: "NodePort",
-        ports: servicePorts(anywhere),
-        ...(anywhere.some(({ isHostMode }) => isHostMode) && { externalTrafficPolicy: "Local" }),
-      }),
+      firewalled(
+        newServiceObject(context, "-node-ports", {
+          type: "NodePort",
+          ports: servicePorts(anywhere),
+          externalTrafficPolicy: policy(anywhere.some(({ isHostMode }) => isHostMode)),
+        }),
+      ),
     fromOutside.length > 0 &&
       policyOf(serviceMetadata(context, portsSuffix), {
         podSelector: { matchLabels: serviceSelectorOf(context) },
@@ -88,8 +101,11 @@ export function portExposureOf(context: ServiceContext): PortExposure {
       omitEmptyFields({ containerPort: target, hostPort: port, protocol, hostIP: address }),
     ),
     isBalanced: balanced.length + anywhere.length > 0,
+    isLocal: !isEverywhere && balanced.length + anywhere.length > 0,
   };
 }
+
+export const isOutsideAddress = (address = ""): boolean => !/^(127\.|::1$)/.test(address);
 
 /** A LoadBalancer Service binds all node addresses, and cannot use privileged loopback ports or the NodePort range. */
 const needsHostPort = ({ port, address, isHostMode }: Published): boolean =>

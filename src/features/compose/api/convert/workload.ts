@@ -11,6 +11,7 @@ import {
   nodeAliasesAnnotation,
   pinnedByAnnotation,
 } from "#api/index.ts";
+import { firewalledLabel } from "#api/kubun/index.ts";
 import type { DaemonSet, Deployment, DeploymentStrategy } from "#api/types/apps.v1.ts";
 import type { CronJob, Job } from "#api/types/batch.v1.ts";
 import type { Affinity, HostAlias, PodSpec, PodTemplateSpec } from "#api/types/core.v1.ts";
@@ -26,7 +27,7 @@ import {
   type ServiceContext,
   serviceMetadata,
 } from "./context.ts";
-import { dnsAnnotationsOf, type PortExposure, networkLabelsOf } from "./network.ts";
+import { dnsAnnotationsOf, isOutsideAddress, networkLabelsOf, type PortExposure } from "./network.ts";
 import { isProxyLabel } from "./proxy-labels.ts";
 import { visibleLabelsOf } from "./secret-values.ts";
 import { replicasOf } from "./storage.ts";
@@ -219,7 +220,7 @@ function templateOf(
     nodeSelector: service.platform?.includes("/")
       ? { "kubernetes.io/arch": architectureOf(service.platform) }
       : undefined,
-    affinity: affinityOf(context, placement),
+    affinity: affinityOf(context, placement) ?? (exposure.isLocal ? sameNodeAffinityOf(context) : undefined),
     runtimeClassName: service.runtime === "runc" ? undefined : service.runtime,
     os: service.stop_signal === undefined ? undefined : { name: "linux" },
     terminationGracePeriodSeconds: durationSecondsOf(service.stop_grace_period) ?? 10,
@@ -227,7 +228,13 @@ function templateOf(
     enableServiceLinks: false,
     automountServiceAccountToken: false,
   });
-  return { metadata: { labels: { ...serviceSelectorOf(context), ...networkLabelsOf(context) }, annotations }, spec };
+  const isFirewalled = exposure.hostPorts.some(({ hostIP }) => isOutsideAddress(hostIP));
+  const labels = {
+    ...serviceSelectorOf(context),
+    ...networkLabelsOf(context),
+    ...(isFirewalled && { [firewalledLabel]: "true" }),
+  };
+  return { metadata: { labels, annotations }, spec };
 }
 
 function architectureOf(platform: string): string {
@@ -302,6 +309,16 @@ function hostAliasesOf({ service, notes, at }: ServiceContext): HostAlias[] {
     Map.groupBy(entries, ({ ip }) => ip),
     ([ip, own]) => ({ ip, hostnames: own.map(({ hostname }) => hostname) }),
   );
+}
+
+/** Keeps a single container on its node through updates, because its clients know that node's address. */
+function sameNodeAffinityOf(context: ServiceContext): Affinity | undefined {
+  if (replicasOf(context) > 1 || context.service.deploy?.mode === "global") return undefined;
+  const podAffinityTerm = {
+    labelSelector: { matchLabels: serviceSelectorOf(context) },
+    topologyKey: "kubernetes.io/hostname",
+  };
+  return { podAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 100, podAffinityTerm }] } };
 }
 
 function affinityOf({ project }: ServiceContext, { node, companions }: Placement): Affinity | undefined {

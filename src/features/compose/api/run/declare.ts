@@ -1,6 +1,7 @@
 /** Compares a converted project with the cluster. The client does so to show the plan, and the leader to carry it out. */
-import { undefinedIfNotFound } from "#api/client/index.ts";
+import { resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
 import type { KubeObject, Manifest } from "#api/index.ts";
+import { hostFirewallAnnotation } from "#api/kubun/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import {
   type ApplicationState,
@@ -14,6 +15,7 @@ import {
   isProtectedRoute,
   isWorkload,
   kindNameKey,
+  portRisksOf,
   type Release,
   type ReleaseSource,
   removedManifestsOf,
@@ -30,7 +32,7 @@ import type { Project } from "../model.ts";
 import { composeAnnotations, composeServiceOf, toDnsLabel } from "../names.ts";
 import { adaptToLiveClaim, findClassChanges } from "./claims.ts";
 import { findSplitVolumeRisks, imageMoveRisksOf } from "./data-risks.ts";
-import type { ProjectHandle } from "./observer.ts";
+import { emptyIfDenied, type ProjectHandle } from "./observer.ts";
 import type { ComposeOperation } from "./workloads.ts";
 
 export interface DeclaredProject extends Omit<
@@ -125,6 +127,7 @@ export async function declareProject(
     findMissingExternals(handle, conversion, names),
     findClassChanges(handle, objectsInApplyOrder(conversion, names), present),
     conversion.hasStoredHosts ? findHostRisks(handle, applied, present) : [],
+    findClosingPorts(handle, [...present, ...removedManifestsOf(state)], applied),
     findSplitVolumeRisks(handle, conversion, { ...state, applied }),
     hasInputs ? findAuthorRisks(handle, (user) => changedInputsOf(state, conversion, user)) : [],
   ]);
@@ -138,6 +141,18 @@ export async function declareProject(
     problems: [...externals, ...classes],
     risks: [...ofData, ...risks.flat()],
   };
+}
+
+/** Nothing changes for the clients of a single node that has no firewall. */
+async function findClosingPorts(
+  { client }: ProjectHandle,
+  before: readonly KubeObject[],
+  applied: readonly KubeObject[],
+): Promise<readonly Risk[]> {
+  const risks = portRisksOf("close", before, applied);
+  if (risks.length === 0) return [];
+  const { items } = await client.list(resourceReferences.nodes).catch(emptyIfDenied);
+  return items.length === 1 && !items[0]!.metadata.annotations?.[hostFirewallAnnotation] ? [] : risks;
 }
 
 /** A one-off container is not part of a release, and may share data as in Docker. But it must find its service's data. */

@@ -1,0 +1,72 @@
+/** Has the host's firewalls judge the published ports that ask for it, and tells users how to open them. */
+import { createInformer, resourceReferences } from "#api/client/index.ts";
+import { firewalledLabel, firewalledPortsOf, hostFirewallAnnotation } from "#api/kubun/index.ts";
+import type { ComponentProblem } from "#api/problems/index.ts";
+import { ApplyLoop, cidrsOf, repeat } from "#lib/base/index.ts";
+import { PublishedPortFilter } from "#node/network/io.ts";
+import { withCache } from "#node/offline-mode/index.ts";
+import { defineComponent, startedComponent } from "../../components/component.ts";
+import { hasRealPods } from "../../config/features.ts";
+import { connectToApi } from "../api-access.host.ts";
+import { offlineCache } from "../offline-cache.ts";
+import { allNodes } from "./network.ts";
+import { kubeletSetup } from "./setup.ts";
+
+const checkMs = 2_000;
+
+export const publishedPorts = defineComponent({
+  name: "published-ports",
+  runsIn: "kubelet",
+  isEnabled: (config) => hasRealPods(config) && process.getuid?.() === 0,
+  needs: { cache: offlineCache, setup: kubeletSetup, nodes: allNodes },
+  onError: "restart",
+  start({ world, config: { nodeName: name, podCidr }, cache, setup, nodes }) {
+    const client = connectToApi(setup.api.kubelet, "published-ports");
+    const selection = { world, client: withCache(client, cache), labelSelector: firewalledLabel };
+    const informers = [
+      createInformer({ ...selection, resource: resourceReferences.services }),
+      createInformer({ ...selection, resource: resourceReferences.pods, fieldSelector: `spec.nodeName=${name}` }),
+    ] as const;
+    const filters = cidrsOf(podCidr).map((cidr) => new PublishedPortFilter(cidr));
+    const state = { problems: [] as readonly ComponentProblem[] };
+    const options = { world, log: world.log, isIntact: () => true, verifyMs: 3_600_000 };
+    const publishing = new ApplyLoop({
+      ...options,
+      what: "the annotation about the host's firewall",
+      async apply() {
+        const text = filters[0]!.firewall && JSON.stringify(filters[0]!.firewall);
+        const node = nodes!.get(name);
+        if (cache.isOffline || !node || node.metadata.annotations?.[hostFirewallAnnotation] === text) return;
+        const patch = { metadata: { annotations: { [hostFirewallAnnotation]: text ?? null } } };
+        await client.patch(resourceReferences.nodes, { name }, patch, { type: "merge" });
+      },
+    });
+    const applying = new ApplyLoop({
+      ...options,
+      what: "the firewall rules for published ports",
+      async apply() {
+        // Until then, the previous run's rules stay in effect.
+        if (!informers.every(({ hasSynced }) => hasSynced)) return;
+        const ports = informers.flatMap((each) => [...each.list()].flatMap(firewalledPortsOf));
+        state.problems = (await Promise.all(filters.map((filter) => filter.apply(ports)))).flat();
+        publishing.request();
+      },
+    });
+    const cancels = [
+      repeat(world.clock, checkMs, () => applying.request()),
+      ...informers.map((each) => each.subscribe(() => applying.request())),
+    ];
+    for (const informer of informers) {
+      informer.start();
+      void informer.synced.then(() => applying.request());
+    }
+    return startedComponent({ state, applying }, async () => {
+      for (const cancel of cancels) cancel();
+      for (const informer of informers) informer.stop();
+      void publishing.stop();
+      await applying.stop();
+    });
+  },
+  health: ({ state, applying: { problem } }) =>
+    problem === undefined ? state.problems : { code: "ComponentUnhealthy", detail: problem },
+});

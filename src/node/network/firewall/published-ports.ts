@@ -1,0 +1,99 @@
+/** Keeps the copies of one IP family's firewall rules for published ports up to date. */
+import type { HostFirewall, PublishedPort } from "#api/kubun/index.ts";
+import { type Cidr, cidrOf, type Diagnosis, errorMessage, hostCidr } from "#lib/base/index.ts";
+import { nft, NftBatch, NftSocket } from "#lib/netlink/index.ts";
+import { findBlockingFirewalls, firewallsOf, legacyFirewallOf } from "./host-firewalls.ts";
+import { mirrorPrefix, mirrorPriority, type PortRange, portsOfFamily } from "./input-mirror.ts";
+import { mirrorTableOf } from "./nftables.ts";
+
+/** Replaces the copy of a firewall that cannot be copied. */
+const closingTable = `${mirrorPrefix}-closed`;
+const rangesMax = 200;
+
+export class PublishedPortFilter {
+  /** Undefined unless a firewall denies by default. */
+  firewall: HostFirewall | undefined;
+  readonly #clusterCidr: Cidr;
+  #settled: string | undefined;
+
+  constructor(clusterCidr: Cidr) {
+    this.#clusterCidr = clusterCidr;
+  }
+
+  /** Without ports, it removes all copies. Calls must not overlap. */
+  async apply(given: readonly PublishedPort[]): Promise<readonly Diagnosis<"HostNetworkConflict">[]> {
+    const clusterCidr = this.#clusterCidr;
+    const { family } = clusterCidr;
+    const unique = [
+      ...new Set(portsOfFamily({ clusterCidr, ports: given }).map((each) => JSON.stringify(each))),
+    ].sort();
+    const ports = unique.map((each) => JSON.parse(each) as PublishedPort);
+    using socket = new NftSocket(family);
+    const state = `${socket.generation()} ${unique.join()}`;
+    if (state === this.#settled && legacyFirewallOf(family).length === 0) return [];
+    const problems: Diagnosis<"HostNetworkConflict">[] = [];
+    const named: PortRange[][] = [];
+    for (const firewall of firewallsOf(family)) {
+      try {
+        const ranges = await firewall.mirrorInput({ clusterCidr, ports });
+        if (ranges) named.push(ranges.slice(0, rangesMax));
+      } catch (error) {
+        if (ports.length === 0) continue;
+        const detail = `published ports are closed, because the rules of ${firewall.name} cannot be applied to them: ${errorMessage(error)}`;
+        problems.push({
+          code: "HostNetworkConflict",
+          detail,
+          remedy: "Install the nftables package, or change that rule.",
+        });
+      }
+    }
+    this.#close(socket, problems.length > 0 ? ports : []);
+    this.#removeOrphans();
+    const placeholder = { protocol: "{protocol}", number: "{port}" };
+    const opening = named.length > 0 ? await findBlockingFirewalls({ family, ports: [placeholder] }) : undefined;
+    this.firewall = opening && {
+      name: opening.firewalls,
+      command: opening.command,
+      named: named as HostFirewall["named"],
+    };
+    this.#settled = problems.length === 0 ? state : undefined;
+    return problems;
+  }
+
+  #close(socket: NftSocket, ports: readonly PublishedPort[]): void {
+    if (ports.length === 0 && socket.table(closingTable) === undefined) return;
+    const batch = new NftBatch(this.#clusterCidr.family).addTable(closingTable).deleteTable(closingTable);
+    const { first } = nft.registers;
+    if (ports.length > 0)
+      batch
+        .addTable(closingTable)
+        .addChain(closingTable, "gate", { type: "filter", hook: "prerouting", priority: mirrorPriority });
+    for (const { protocol, number, address } of ports)
+      batch.addRule(closingTable, "gate", [
+        ...nft.connectionIs("state", nft.ctState.new, first),
+        ...nft.inNetwork("source", "!=", this.#clusterCidr),
+        ...nft.isLocalAddress("source", "!=", first),
+        ...(address
+          ? nft.inNetwork("destination", "==", cidrOf(hostCidr(address)))
+          : nft.isLocalAddress("destination", "==", first)),
+        ...nft.isForPort(protocol as "tcp", number, first),
+        nft.verdict({ type: "drop" }),
+      ]);
+    socket.commit(batch);
+  }
+
+  /** Deletes the copies of tables that are gone, or that have no base chain any more. */
+  #removeOrphans(): void {
+    const { family } = this.#clusterCidr;
+    for (const tableFamily of [family, "inet"] as const) {
+      using socket = new NftSocket(tableFamily);
+      const wanted = socket
+        .chains()
+        .flatMap(({ table, hook }) => (hook === undefined ? [] : mirrorTableOf(family, table)));
+      const batch = new NftBatch(family, tableFamily);
+      for (const table of socket.tables())
+        if (table.startsWith(mirrorTableOf(family, "")) && !wanted.includes(table)) batch.deleteTable(table);
+      socket.commit(batch);
+    }
+  }
+}
