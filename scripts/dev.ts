@@ -2,9 +2,9 @@
 import { watch } from "node:fs";
 import { join, resolve } from "node:path";
 import { Command } from "@commander-js/extra-typings";
+import pLimit from "p-limit";
 import { type LocalServer, startLocalServer } from "#cli/dashboard/local-server.ts";
 import { connectWithKubeconfig } from "#cli/system/kubeconfig.ts";
-import { Semaphore } from "#lib/base/index.ts";
 import { LiveDashboard } from "./dev/dashboard.ts";
 import { DevNode } from "./dev/node.ts";
 
@@ -28,14 +28,14 @@ const dashboard = new LiveDashboard(join(stateDirectory, "ui"));
 let localServer: LocalServer | undefined;
 
 const changed = new Set<string>();
-const updates = new Semaphore(1);
+const updates = pLimit(1);
 let debounce: Timer | undefined;
 for (const directory of ["src", "cmd"]) {
   watch(directory, { recursive: true }, (_, name) => {
     if (!name || !/(?<!\.test)\.(tsx?|css|json|txt)$/.test(name)) return;
     changed.add(join(directory, name));
     clearTimeout(debounce);
-    debounce = setTimeout(() => void updates.run(applyChanges), debounceMs);
+    debounce = setTimeout(() => void updates(applyChanges), debounceMs);
   });
 }
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"])
@@ -43,7 +43,7 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"])
 process.on("exit", () => void node.stop());
 
 console.log("Starting a node, and bundling the dashboard …");
-await updates.run(() => update({ restartsNode: true }));
+await updates(() => update({ restartsNode: true }));
 
 async function applyChanges(): Promise<void> {
   const paths = [...changed];

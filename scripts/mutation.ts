@@ -2,7 +2,8 @@
 import { randomInt } from "node:crypto";
 import { availableParallelism } from "node:os";
 import { Command, InvalidArgumentError, Option } from "@commander-js/extra-typings";
-import { errorMessage, Semaphore } from "#lib/base/index.ts";
+import pLimit from "p-limit";
+import { errorMessage } from "#lib/base/index.ts";
 import { areaNames, globsOfAreas } from "./mutation/areas.ts";
 import { runBaseline } from "./mutation/baseline.ts";
 import { findChangedLines, isOnChangedLine } from "./mutation/changes.ts";
@@ -43,7 +44,7 @@ const testFiles = testPaths
 
 const deadlineMs = performance.now() + minutesMax * 60_000;
 const remainingMs = (): number => Math.max(1, Math.floor(deadlineMs - performance.now()));
-const cpus = new Semaphore(availableParallelism());
+const cpus = pLimit(availableParallelism());
 
 const sources = listSourceTree() ?? program.error("Mutation tests need a Git repository.");
 const sandbox = await createSandbox(sources).catch((error: unknown) => program.error(errorMessage(error)));
@@ -96,7 +97,7 @@ async function findPassingTests(): Promise<readonly TestFile[]> {
   const groups = groupTestFiles(testFiles);
   let done = 0;
   const runs = groups.map(({ name, files }) =>
-    cpus.run(async () => {
+    cpus(async () => {
       const baseline = await runBaseline(sandbox, files, remainingMs());
       console.log(`${`${++done}/${groups.length}`.padStart(7)} ${name}`);
       for (const { subject, reason } of baseline.failures)
@@ -111,7 +112,7 @@ async function testSample(): Promise<readonly (Mutant & MutantResult)[]> {
   const byModule = Map.groupBy(instrumented, ({ file }) => file);
   const tested: (Mutant & MutantResult)[] = [];
   const runs = sample.map((mutant) =>
-    cpus.run(async () => {
+    cpus(async () => {
       if (remainingMs() < mutantMsMax) return;
       const verdict = await testMutant(sandbox, mutant, testsCoveringMutant(mutant, byModule.get(mutant.file)!, tests));
       tested.push({ ...mutant, ...verdict });

@@ -22,5 +22,9 @@ async function hidePasswords(argv: readonly string[]): Promise<void> {
   const credentials = argv.flatMap((word) => /:\/\/([^:/@]*:[^/]+)@/.exec(word)?.[1] ?? []);
   if (credentials.length === 0 || process.platform !== "linux") return;
   const { hideArgument } = await import("#lib/linux/io.ts");
-  for (const each of credentials) hideArgument(each);
+  try {
+    for (const each of credentials) hideArgument(each);
+  } catch (error) {
+    process.stderr.write(`Warning: the password in the URL stays in the process list: ${String(error)}\n`);
+  }
 }

@@ -43,7 +43,7 @@ export const questions = [
     thread: "k3s-io/k3s#1652",
     query: "getting the real client IP",
     answers: [
-      "guides/compose/#see-the-clients-real-ip-address",
+      "guides/compose/#publish-a-port-and-see-the-clients-real-ip",
       "guides/ingress/#run-behind-cloudflare-a-tunnel-or-another-proxy",
     ],
   },

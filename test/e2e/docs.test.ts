@@ -3,8 +3,8 @@
  */
 import { beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
+import pLimit from "p-limit";
 import { cachedTool } from "#scripts/tools.ts";
-import { Semaphore } from "#lib/base/index.ts";
 import { kernelSupportsFamily } from "#lib/netlink/index.ts";
 import { Machine, type MachineOptions } from "../docs/machine.ts";
 import { manifestsOf } from "../docs/manifests.ts";
@@ -25,7 +25,7 @@ const present: Readonly<Record<string, boolean>> = {
   etcdctl: etcdctl !== undefined,
 };
 const hasIpv6 = kernelSupportsFamily("IPv6");
-const machines = new Semaphore(3);
+const machines = pLimit(3);
 /** Includes the wait for a free machine. The last page waits for all other pages, while other test files run too. */
 const timeoutMs = 3_000_000;
 
@@ -59,15 +59,15 @@ describe.skipIf(cannotRun(skipReason))("the documentation", () => {
         missing && `${missing} is not installed`,
         page.file === "docs/guides/pod-network.md" && noIpv6,
       ),
-    )(`the commands of ${page.file} work`, () => machines.run(() => runPageCommands(page.blocks, options)), timeoutMs);
+    )(`the commands of ${page.file} work`, () => machines(() => runPageCommands(page.blocks, options)), timeoutMs);
   }
 
-  test.concurrent("all manifests pass a strict dry run", () => machines.run(checkManifests), timeoutMs);
+  test.concurrent("all manifests pass a strict dry run", () => machines(checkManifests), timeoutMs);
 
   test.concurrent(
     "failing commands and mismatched output are detected",
     () =>
-      machines.run(async () => {
+      machines(async () => {
         const follow = (text: string) =>
           runPageCommands(
             [{ location: "page.md:1", language: "console", marks: new Map([["new-machine", ""]]), text }],

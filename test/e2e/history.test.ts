@@ -1,11 +1,11 @@
 /** Tests reading earlier versions of objects, including after a deletion and after a crash. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { dataPaths } from "#app/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { Cluster, skipReason } from "./harness.ts";
+import { agentPath, Cluster, skipReason } from "./harness.ts";
 
 const manifest = (replicas: number) => `
 apiVersion: apps/v1
@@ -67,6 +67,30 @@ describe.skipIf(cannotRun(skipReason))("history", () => {
     expect(await countOf("deploy/web")).toBeGreaterThan(1);
     await agent("history", "purge", "deploy/web", "--yes");
     expect((await cluster.cli(["history", "list", "deploy/web"])).stderr).toContain("not found");
+  });
+
+  test("a server that has missed a purge carries it out when it starts", async () => {
+    const { history } = dataPaths(cluster.dataDirectory);
+    const countOf = async () => JSON.parse(await agent("history", "list", "secret/late", "-o", "json")).length;
+    await cluster.must(["create", "secret", "generic", "late", "--from-literal=a=1"]);
+    await cluster.must(["patch", "secret", "late", "-p", '{"stringData":{"a":"2"}}']);
+    expect(await countOf()).toBe(2);
+    await cluster.stop();
+    cpSync(history, `${history}.before`, { recursive: true });
+    await cluster.start();
+    await agent("history", "purge", "secret/late", "--yes");
+    await cluster.stop();
+    rmSync(history, { recursive: true });
+    renameSync(`${history}.before`, history);
+    await cluster.start();
+    expect(await countOf()).toBe(1);
+  });
+
+  test("the password of a URL is removed from the process list", async () => {
+    const command = [agentPath, "apply", "-f", "-", "--field-manager", "rest:https://me:hunter2@backups.example/"];
+    await using child = Bun.spawn(command, { stdin: "pipe", env: { KUBECONFIG: cluster.kubeconfig } });
+    const commandLine = () => Bun.file(`/proc/${child.pid}/cmdline`).text();
+    await eventually("the password is gone", async () => (await commandLine()).includes("https://xxxxxxxxxx@backups"));
   });
 
   test("diff and blame show an object's changes", async () => {

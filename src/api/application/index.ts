@@ -2,6 +2,7 @@ export {
   type Application,
   escapeEnvReferences,
   hasLiteralPassword,
+  hiddenArgumentPrefix,
   managedByDeployLabel,
   applicationManifestsOf,
 } from "./manifests.ts";

@@ -39,8 +39,12 @@ export function applicationManifestsOf(
   application: Application,
   { imageIds, hashOf }: ManifestOptions = {},
 ): readonly KubeObject[] {
-  const { port, hosts, volumes, env } = application;
-  const secret = env.size > 0 ? secretOf(application, hashOf) : undefined;
+  const { port, hosts, volumes, args } = application;
+  const hidden = args.flatMap((word, index) =>
+    hasLiteralPassword(word, index, args) ? [[hiddenArgumentNameOf(index, args), word] as const] : [],
+  );
+  const env = new Map([...application.env, ...hidden]);
+  const secret = env.size > 0 ? secretOf({ ...application, env }, hashOf) : undefined;
   return [
     ...volumes.map((volume) => claimOf(application, volume)),
     ...(secret ? [secret] : []),
@@ -138,20 +142,32 @@ function deploymentOf(
 /** Escapes `$(NAME)` and `$$`, which the kubelet would expand. Docker passes both through unchanged. */
 export const escapeEnvReferences = (text: string): string => text.replace(/\$(?=[$(])/g, "$$$$");
 
-/** Recognizes `--password VALUE` and `scheme://user:password@`. It is a heuristic, and suits only a warning. */
-export const hasLiteralPassword = (words: readonly string[]): boolean =>
-  /(^|\s)--(?!no-)[\w.-]*(pass|password|secret|token)[= ]["']?\w|:\/\/[^\s/:]*:[^\s/$]+@/i.test(words.join(" "));
+const passwordPattern = /(^|\s)--(?!no-)[\w.-]*(pass|password|secret|token)[= ]["']?\w|:\/\/[^\s/:]*:[^\s/$]+@/i;
+
+/** Recognizes the word of a command that has the password of `--password VALUE` or `scheme://user:password@`. */
+export function hasLiteralPassword(word: string, index: number, words: readonly string[]): boolean {
+  const previous = words[index - 1] ?? "";
+  return passwordPattern.test(passwordPattern.test(previous) ? word : `${previous} ${word}`);
+}
+
+export const hiddenArgumentPrefix = "KUBUN_VALUE_ARGUMENT_";
+
+/** A rollback with the current variables matches them by name, so a command of another length gets other names. */
+const hiddenArgumentNameOf = (index: number, args: readonly string[]): string =>
+  `${hiddenArgumentPrefix}${index + 1}_OF_${args.length}`;
 
 function containerOf(
   { name, image, args, port, env, volumes, memory }: Application,
   secretName: string | undefined,
 ): Container {
+  const hideOrEscape = (word: string, index: number): string =>
+    hasLiteralPassword(word, index, args) ? `$(${hiddenArgumentNameOf(index, args)})` : escapeEnvReferences(word);
   const aliases = [...env.keys()].filter((key) => secretKeyOf(key) !== key).sort();
   const volumeMounts = volumes.map(({ path }) => ({ name: volumeName(path), mountPath: path }));
   return {
     name,
     image,
-    ...(args.length > 0 ? { args: args.map(escapeEnvReferences) } : {}),
+    ...(args.length > 0 ? { args: args.map(hideOrEscape) } : {}),
     ...(secretName && { envFrom: [{ secretRef: { name: secretName } }] }),
     ...(aliases.length > 0 && { env: aliases.map((key) => ({ name: key, value: `$(${secretKeyOf(key)})` })) }),
     ...(volumes.length > 0 ? { volumeMounts } : {}),

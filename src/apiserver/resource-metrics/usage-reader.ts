@@ -2,7 +2,8 @@
  * Current resource usage of nodes and their pods. Kubelets are queried only on demand, and at most once every few
  * seconds regardless of the number of clients.
  */
-import { type Clock, type Logger, Semaphore, sleep } from "#lib/base/index.ts";
+import pLimit from "p-limit";
+import { type Clock, type Logger, sleep } from "#lib/base/index.ts";
 import { type NodeUsage, parseMetricsSample, type MetricsSample, usageBetween } from "./samples.ts";
 
 export interface UsageReaderOptions {
@@ -31,7 +32,7 @@ export class UsageReader {
   readonly #options: UsageReaderOptions;
   readonly #known = new Map<string, Known>();
   readonly #asked = new Map<string, Promise<NodeUsage | undefined>>();
-  readonly #kubelets = new Semaphore(kubeletsAtATime);
+  readonly #kubelets = pLimit(kubeletsAtATime);
 
   constructor(options: UsageReaderOptions) {
     this.#options = options;
@@ -73,7 +74,7 @@ export class UsageReader {
   }
 
   #sample(name: string): Promise<MetricsSample> {
-    return this.#kubelets.run(async () => {
+    return this.#kubelets(async () => {
       const limit = new AbortController();
       const cancel = this.#options.clock.after(timeoutMs, () => limit.abort());
       try {

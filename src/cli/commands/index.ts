@@ -12,7 +12,6 @@ export {
   suggestDeploy,
   withLocalFile,
 } from "./node/image/local-images.ts";
-export { rolloutProgressOf } from "./objects/rollout/workloads.ts";
 export { connectToUserDocker } from "../system/docker.ts";
 export { showCurrentUsage, topFlags } from "./inspection/top.ts";
 export { executePlan } from "../program/plan.ts";

@@ -1,5 +1,5 @@
 /** Connects a command to a cluster, and reads, changes and awaits its objects. */
-export { parseManifest, readManifests } from "../arguments/manifests.ts";
+export { parseManifest } from "../arguments/manifests.ts";
 export { checkNodeIsReady, checkNodeName } from "../arguments/node-name.ts";
 export { listPodsBySelector, selectorOf } from "../arguments/pod-target.ts";
 export { parseResourceTargets } from "../arguments/targets.ts";

@@ -2,13 +2,14 @@
  * Leader task that applies a restore's decisions about the old cluster's nodes. It deletes the Node objects of excluded
  * nodes, annotates the remaining Nodes until they reconnect, and sends workers the new server addresses.
  */
+import pLimit from "p-limit";
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import { isReason } from "#api/index.ts";
 import { callKubelet, kubeletRoutes } from "#api/kubelet/index.ts";
 import { awaitingReconnectAnnotation, type ReconnectRole } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { backoffMs, type Cancel, errorMessage, repeat, Semaphore, type World } from "#lib/base/index.ts";
+import { backoffMs, type Cancel, errorMessage, repeat, type World } from "#lib/base/index.ts";
 import {
   decodeRecord,
   encodeRecord,
@@ -45,7 +46,7 @@ export class RestoredNodes {
   readonly #options: RestoredNodesOptions;
   /** When each worker is next offered the server list, by name. `dueMs` is infinite while an offer is in flight. */
   readonly #offers = new Map<string, { dueMs: number; retries: number }>();
-  readonly #turns = new Semaphore(offersAtOnce);
+  readonly #turns = pLimit(offersAtOnce);
   readonly #stopped = new AbortController();
   #cancel: Cancel | undefined;
   /** Why the last round was incomplete. */
@@ -119,8 +120,7 @@ export class RestoredNodes {
     if (next.dueMs > clock.monotonicMs()) return;
     this.#offers.set(restored.name, next);
     next.dueMs = Number.POSITIVE_INFINITY;
-    void this.#turns
-      .run(() => this.#offer(restored))
+    void this.#turns(() => this.#offer(restored))
       .catch((error: unknown) =>
         log.debug("failed to send the new servers to a worker", { node: restored.name, error }),
       )

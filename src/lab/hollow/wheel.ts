@@ -2,7 +2,8 @@
  * A timing wheel: schedules many items on one timer. Due times are rounded up to ticks, and the items of one tick are
  * delivered together. Items cannot be removed, so the receiver must ignore obsolete ones.
  */
-import { type Cancel, type Clock, Heap } from "#lib/base/index.ts";
+import TinyQueue from "tinyqueue";
+import { type Cancel, type Clock } from "#lib/base/index.ts";
 
 export class TimingWheel<T> {
   readonly #clock: Clock;
@@ -10,7 +11,7 @@ export class TimingWheel<T> {
   readonly #onDue: (items: readonly T[]) => void;
   readonly #ticks = new Map<number, T[]>();
   /** Min-heap of the keys of `#ticks`. */
-  readonly #order = new Heap<number>((a, b) => a < b);
+  readonly #order = new TinyQueue<number>();
   /** The tick that the timer is set for. */
   #next = Number.POSITIVE_INFINITY;
   #cancel: Cancel = () => {};

@@ -18,7 +18,6 @@ export { randomId } from "./random-id.ts";
 export { timerMsMax } from "./world.ts";
 export type { Cancel, Clock, LogFields, Logger, Random, World } from "./world.ts";
 export { firstIndexByElement, duplicateChecker } from "./collections/duplicates.ts";
-export { Heap } from "./collections/heap.ts";
 export { lookupTable } from "./collections/lookup-table.ts";
 export { mapValues } from "./collections/map-values.ts";
 export { freezeShared, markShared, type DeepReadonly } from "./collections/readonly.ts";
@@ -28,7 +27,6 @@ export { type Backoff, backoffMs, exactBackoffMs, pollDelayMs } from "./concurre
 export type { RunSupervised, Stoppable } from "./concurrency/run-supervised.ts";
 export { KeyedLock } from "./concurrency/keyed-lock.ts";
 export { repeat } from "./concurrency/repeat.ts";
-export { Semaphore } from "./concurrency/semaphore.ts";
 export { FairSemaphore } from "./concurrency/fair-semaphore.ts";
 export { SharedCalls } from "./concurrency/shared-calls.ts";
 export { shellQuote, shellQuoteIfNeeded } from "./shell-word.ts";

@@ -1,2 +1,1 @@
 export { acceptKeyOf, createWebSocket, type WebSocketConnection } from "./connection.ts";
-export { encodeFrame } from "./frames.ts";

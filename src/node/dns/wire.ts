@@ -1,7 +1,7 @@
 /**
  * DNS message codec (RFC 1035, 2782, 6891). It decodes queries and encodes answers. From upstream answers, it decodes
- * only the header, the question and the TTLs. The codec is specialized because every pod lookup passes through it, and
- * it takes half the time of a general-purpose codec.
+ * only the header, the question and the TTLs. dns-packet would be only a tenth slower for a whole query, but it compresses
+ * no names and cannot stop at a size, so the answer for a dozen pods would not fit in 512 bytes.
  */
 import { ipBytes } from "#lib/base/index.ts";
 

@@ -2,7 +2,8 @@
  * Verifies this node's images in the background, and repairs the loaded ones
  * (docs/internals/crash-recovery.md#checks-and-repairs).
  */
-import { raceTimeout, repeat, Semaphore, type World } from "#lib/base/index.ts";
+import pLimit from "p-limit";
+import { raceTimeout, repeat, type World } from "#lib/base/index.ts";
 import { repeatScrub } from "#lib/scrub/index.ts";
 import type { ImageVerification, LocalImageService } from "#node/runtime/images/index.ts";
 
@@ -20,7 +21,7 @@ const retryMs = 3_600_000;
 export class ImageScrubber {
   readonly #options: ImageScrubberOptions;
   readonly #stack = new DisposableStack();
-  readonly #turn = new Semaphore(1);
+  readonly #turn = pLimit(1);
   /** When the last repair of each damaged image failed, on the monotonic clock. */
   readonly #failedAtMs = new Map<string, number>();
 
@@ -49,7 +50,7 @@ export class ImageScrubber {
   /** Never rejects, because an image that stays damaged is reported as a problem. */
   #repairDue(): Promise<void> {
     const { world, images, repair } = this.#options;
-    return this.#turn.run(async () => {
+    return this.#turn(async () => {
       const names = images.findDamage().damaged.flatMap(({ name, isLoaded }) => (isLoaded ? name : []));
       for (const [name, timeMs] of this.#failedAtMs)
         if (!names.includes(name) || world.clock.monotonicMs() - timeMs > retryMs) this.#failedAtMs.delete(name);

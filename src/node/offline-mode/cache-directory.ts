@@ -5,7 +5,8 @@
 import { existsSync, readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { checkFormat, formatVersions, Semaphore } from "#lib/base/index.ts";
+import pLimit from "p-limit";
+import { checkFormat, formatVersions } from "#lib/base/index.ts";
 import { removeDurablySync, replaceFile, replaceFileSync } from "#lib/base/io.ts";
 import { removeTreeDurablySync } from "#lib/linux/io.ts";
 
@@ -22,7 +23,7 @@ export interface CacheFile {
 export class CacheDirectory {
   readonly #path: string;
   readonly #keyPath: string;
-  readonly #turn = new Semaphore(1);
+  readonly #turn = pLimit(1);
 
   constructor(paths: { readonly offline: string; readonly offlineKey: string }) {
     this.#path = paths.offline;
@@ -35,7 +36,7 @@ export class CacheDirectory {
 
   /** Returns undefined if the file does not exist. */
   read(file: CacheFile): Promise<Uint8Array | undefined> {
-    return this.#turn.run(async () => {
+    return this.#turn(async () => {
       if (!this.has(file.name)) return undefined;
       const path = join(this.#path, file.name);
       const bytes = await readFile(path);
@@ -51,7 +52,7 @@ export class CacheDirectory {
 
   /** Writes a file durably. On failure, it removes the previous file, which is now stale. */
   write(file: CacheFile, content: Uint8Array): Promise<void> {
-    return this.#turn.run(async () => {
+    return this.#turn(async () => {
       const path = join(this.#path, file.name);
       try {
         if (content.length > cacheFileBytesMax) throw new Error(`${path} would be too large`);
@@ -69,12 +70,12 @@ export class CacheDirectory {
   }
 
   remove(name: string): Promise<void> {
-    return this.#turn.run(async () => this.#remove(name));
+    return this.#turn(async () => this.#remove(name));
   }
 
   /** Removes the key and all files. */
   destroy(): Promise<void> {
-    return this.#turn.run(async () => {
+    return this.#turn(async () => {
       for (const path of [this.#keyPath, this.#path]) removeTreeDurablySync(path);
     });
   }

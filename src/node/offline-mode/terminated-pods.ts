@@ -3,14 +3,14 @@
  * whereas this small file is written immediately.
  */
 import * as v from "valibot";
-import { Semaphore } from "#lib/base/index.ts";
+import pLimit from "p-limit";
 import { decodeJson } from "#lib/base/schema/index.ts";
 import type { CacheFiles } from "./types.ts";
 
 export class TerminatedPods {
   readonly #files: CacheFiles;
   readonly #uids = new Set<string>();
-  readonly #turn = new Semaphore(1);
+  readonly #turn = pLimit(1);
   #isWritten = false;
 
   constructor(files: CacheFiles) {
@@ -45,7 +45,7 @@ export class TerminatedPods {
 
   /** Makes all pods added so far durable. Pods that are added during a write are all saved by the next write. */
   write(): Promise<void> {
-    return this.#turn.run(async () => {
+    return this.#turn(async () => {
       if (this.#isWritten) return;
       this.#isWritten = true;
       await this.#files.write("ended", JSON.stringify([...this.#uids])).catch((error: unknown) => {

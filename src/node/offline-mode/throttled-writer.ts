@@ -1,5 +1,6 @@
 /** Writes data shortly after it changes. The larger the data, the longer the pause before the next write. */
-import { type Cancel, type Clock, errorMessage, Semaphore } from "#lib/base/index.ts";
+import pLimit from "p-limit";
+import { type Cancel, type Clock, errorMessage } from "#lib/base/index.ts";
 
 /** Changes come in bursts, as when a pod starts. */
 const delayMs = 1_000;
@@ -10,7 +11,7 @@ const retryMs = 30_000;
 export class ThrottledWriter {
   readonly #clock: Clock;
   readonly #write: () => Promise<number>;
-  readonly #turn = new Semaphore(1);
+  readonly #turn = pLimit(1);
   #cancel: Cancel | undefined;
   #pauseEndMs = 0;
   #isStopped = false;
@@ -33,7 +34,7 @@ export class ThrottledWriter {
 
   /** Performs a pending write now. Never throws. */
   flush(): Promise<void> {
-    return this.#turn.run(async () => {
+    return this.#turn(async () => {
       if (!this.isDue) return;
       this.#cancel!();
       this.#cancel = undefined;

@@ -1,5 +1,5 @@
 export { servedByHeader } from "./images.ts";
 export { shellPrograms } from "./programs.ts";
 export { findImage, simulationWarningOf } from "./registry.ts";
-export { runCommand, runShellLine } from "./shell.ts";
+export { runShellLine } from "./shell.ts";
 export type { ShellInvocation, ShellProgram, ShellStreams, ShellHost } from "./system.ts";

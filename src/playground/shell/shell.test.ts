@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { shellPrograms, runCommand, type ShellHost } from "./index.ts";
+import { shellPrograms, type ShellHost } from "./index.ts";
+import { runCommand } from "./shell.ts";
 
 async function run(script: string, sleepsMax = Infinity) {
   const files = new Map([["/a", "one\ntwo\nthree\n"]]);

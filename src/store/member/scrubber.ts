@@ -2,7 +2,8 @@
  * Verifies a running member's files, and replaces damaged files with the state in memory. A repair uses only the steps
  * of ordinary log compaction: start a new segment, take a snapshot, and delete what the snapshot covers.
  */
-import { type Clock, Semaphore, sleep } from "#lib/base/index.ts";
+import pLimit from "p-limit";
+import { type Clock, sleep } from "#lib/base/index.ts";
 import type { RepairLog } from "#lib/scrub/index.ts";
 import { type Disk, DiskError, type DiskFile, isNotFoundError } from "./log/disk.ts";
 import { FrameReader, type LiveFile, readStepBytes } from "./log/frame-reader.ts";
@@ -36,7 +37,7 @@ const commitMs = 200;
 
 export class Scrubber {
   readonly #options: ScrubberOptions;
-  readonly #repairTurn = new Semaphore(1);
+  readonly #repairTurn = pLimit(1);
 
   constructor(options: ScrubberOptions) {
     this.#options = options;
@@ -46,7 +47,7 @@ export class Scrubber {
   async scrub(rest?: Rest): Promise<ScrubResult> {
     const suspects = await this.#findDamage(rest);
     if (suspects.length === 0) return { repaired: [], unrepaired: [] };
-    return this.#repairTurn.run(() => this.#repair());
+    return this.#repairTurn(() => this.#repair());
   }
 
   async #repair(): Promise<ScrubResult> {

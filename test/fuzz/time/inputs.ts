@@ -1,6 +1,7 @@
 /** Inputs of variable size, keyed by the part of the server that parses them. */
 import { containerEnvOf } from "#node/kubelet/containers/environment.ts";
-import { createWebSocket, encodeFrame } from "#lib/websocket/index.ts";
+import { encodeFrame } from "#lib/websocket/frames.ts";
+import { createWebSocket } from "#lib/websocket/index.ts";
 import { configMap, deployment, pod, service } from "../../integration/apiserver/fixtures.ts";
 import type { TestServer } from "../../integration/apiserver/harness.ts";
 import type { SizedWorkload } from "./growth.ts";

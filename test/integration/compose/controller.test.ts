@@ -212,3 +212,13 @@ test("a request that a backup tool brings back does not run", async () => {
   expect((await cluster.client.get(releaseRequests, { namespace, name })).status).toMatchObject({ phase: "Canceled" });
   expect(await project.history()).toHaveLength(3);
 });
+
+test("agent deploy hides a password in its arguments from viewers, and keeps it in the next release", async () => {
+  await agent("deploy cache --image app -- serve --requirepass hunter2 --port 1");
+  await agent("deploy cache -e A=1");
+  const { spec } = await cluster.client.get(deployments, { namespace: "default", name: "cache" });
+  const { args, envFrom } = spec.template.spec!.containers[0]!;
+  const { data } = await cluster.client.get(secrets, { namespace: "default", name: envFrom![0]!.secretRef!.name! });
+  expect(args).toEqual(["serve", "--requirepass", "$(KUBUN_VALUE_ARGUMENT_3_OF_5)", "--port", "1"]);
+  expect(data).toEqual({ A: btoa("1"), KUBUN_VALUE_ARGUMENT_3_OF_5: btoa("hunter2") });
+});

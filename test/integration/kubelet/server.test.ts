@@ -5,7 +5,7 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { serveKubelet, type KubeletServer } from "#node/kubelet/io.ts";
 import { SpdyConnection } from "#lib/spdy/index.ts";
 import { createByteReader } from "#lib/base/index.ts";
-import { encodeFrame } from "#lib/websocket/index.ts";
+import { encodeFrame } from "#lib/websocket/frames.ts";
 import { createCa, issueCertificate } from "#lib/pki/index.ts";
 import { type ByteStream, type ContainerScript } from "#node/runtime/index.ts";
 import { startKubelet, type TestKubelet } from "./harness.ts";

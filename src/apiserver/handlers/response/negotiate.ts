@@ -1,6 +1,6 @@
 /** Content negotiation: the first type that the client accepts and the server can produce. */
+import { parse } from "content-type";
 import { jsonMediaType, notAcceptable, protobufMediaType, yamlMediaType } from "#api/index.ts";
-import { setKey } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 
 export interface MediaType {
@@ -97,24 +97,14 @@ const parsedHeaders = new Cache<string, readonly MediaType[]>({
 });
 
 function sortMediaTypes(header: string): readonly MediaType[] {
-  return header
-    .split(",")
-    .map(parseMediaType)
+  const types = [parse(header, { comma: true })];
+  while (types.at(-1)!.index < header.length)
+    types.push(parse(header, { comma: true, start: types.at(-1)!.index + 1 }));
+  return types
     .filter((each) => each.type !== "" && quality(each) > 0)
     .map((each, index) => ({ each, index }))
     .sort((a, b) => quality(b.each) - quality(a.each) || a.index - b.index)
     .map(({ each }) => each);
-}
-
-export function parseMediaType(text: string): MediaType {
-  const [type = "", ...rest] = text.split(";").map((part) => part.trim());
-  const parameters: Record<string, string> = {};
-  for (const part of rest) {
-    const equals = part.indexOf("=");
-    if (equals > 0)
-      setKey(parameters, part.slice(0, equals).toLowerCase(), part.slice(equals + 1).replace(/^"|"$/g, ""));
-  }
-  return { type: type.toLowerCase(), parameters };
 }
 
 const quality = (of: MediaType): number => (of.parameters["q"] === undefined ? 1 : Number(of.parameters["q"]));

@@ -1,9 +1,9 @@
 /** The field manager of a request, which becomes the owner of the fields that it writes. */
+import { parse as parseContentType } from "content-type";
 import { forbiddenField, invalid, required, validateFieldManager } from "#api/index.ts";
 import { queryParametersOf, type RequestContext } from "../../context.ts";
 import { parseBooleanParam } from "../../request-info.ts";
 import { optionsKind } from "./decode.ts";
-import { parseMediaType } from "../response/negotiate.ts";
 
 const managerBytesMax = 128;
 
@@ -27,7 +27,7 @@ function programOf(userAgent: string): string {
 }
 
 export function isApply(context: RequestContext): boolean {
-  const { type } = parseMediaType(context.request.headers.get("content-type") ?? "");
+  const { type } = parseContentType(context.request.headers.get("content-type") ?? "");
   return type === "application/apply-patch+yaml";
 }
 

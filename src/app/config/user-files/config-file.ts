@@ -30,14 +30,15 @@ export function readConfigFile(path: string, text = readText(path)): NodeSetting
 }
 
 /** YAML would read `1.10` as 1.1, `007` as 7 and `no` as false. Only a switch keeps that meaning. */
-function keepText(node: YamlNode): YamlNode {
+function keepText(node: YamlNode, isTop = true): YamlNode {
   if (node.type === "scalar")
     return node.isPlain && !/^(|~|null)$/.test(node.text) ? { ...node, isPlain: false } : node;
-  if (node.type === "sequence") return { ...node, items: node.items.map(keepText) };
+  if (node.type === "sequence") return { ...node, items: node.items.map((item) => keepText(item, false)) };
   const pairs = node.pairs.map(({ key, value }) => {
     const name = key.type === "scalar" ? key.text : "";
-    const isSwitch = flagByKey.get(name)?.flag.includes("<") === false;
-    return isSwitch || name === "<<" ? { key, value } : { key: keepText(key), value: keepText(value) };
+    const isSwitch = isTop && flagByKey.get(name)?.flag.includes("<") === false;
+    if (name === "<<") return { key, value: keepText(value, isTop) };
+    return isSwitch ? { key, value } : { key: keepText(key), value: keepText(value, false) };
   });
   return { ...node, pairs };
 }

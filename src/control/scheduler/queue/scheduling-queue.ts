@@ -10,7 +10,8 @@
  * If no pod is active, pods in backoff are tried immediately, because an idle scheduler has no reason to wait. Backoff
  * after an error is always honored.
  */
-import { type Backoff, exactBackoffMs, Heap } from "#lib/base/index.ts";
+import TinyQueue from "tinyqueue";
+import { type Backoff, exactBackoffMs } from "#lib/base/index.ts";
 import type { ClusterEvent, ClusterEventType } from "../state/cluster-state.ts";
 import type { Plugin } from "../plugins/plugin.ts";
 import type { PluginName } from "../configuration/profile.ts";
@@ -51,7 +52,7 @@ const always = (): boolean => true;
 export class SchedulingQueue {
   readonly #events: ReadonlyMap<PluginName, readonly ClusterEventType[]>;
   readonly #pauses: Backoff;
-  readonly #active = new Heap<QueueEntry>(isBefore);
+  readonly #active = new TinyQueue<QueueEntry>([], compareEntries);
   readonly #backoff = new Map<string, BackoffEntry>();
   readonly #unschedulable = new Map<string, UnschedulableEntry>();
   readonly #groups = new Map<PodTemplate, Map<string, RefusedGroup>>();
@@ -61,9 +62,9 @@ export class SchedulingQueue {
   readonly #activeByUid = new Map<string, QueueEntry>();
   #sequence = 0;
   /** Pods in backoff after a rejection, in the order in which an idle scheduler takes them. */
-  readonly #early = new Heap<BackoffEntry>(isBefore);
+  readonly #early = new TinyQueue<BackoffEntry>([], compareEntries);
   /** Pods in backoff, by expiry time. */
-  readonly #byDue = new Heap<BackoffEntry>((a, b) => a.untilMs < b.untilMs);
+  readonly #byDue = new TinyQueue<BackoffEntry>([], (a, b) => a.untilMs - b.untilMs);
 
   constructor(plugins: readonly Plugin[], backoff = defaultBackoff) {
     this.#pauses = backoff;
@@ -281,6 +282,6 @@ function nextAttempt({ info, attempts, sequence, firstAttemptAtMs }: QueueEntry,
   return { info, attempts: attempts + 1, sequence, attemptAtMs: nowMs, firstAttemptAtMs: firstAttemptAtMs ?? nowMs };
 }
 
-function isBefore(a: QueueEntry, b: QueueEntry): boolean {
-  return a.priority !== b.priority ? a.priority > b.priority : a.sequence < b.sequence;
+function compareEntries(a: QueueEntry, b: QueueEntry): number {
+  return b.priority - a.priority || a.sequence - b.sequence;
 }

@@ -1,6 +1,7 @@
 /** Backs up and restores this node's volumes with restic. The leader decides when, and to which repositories. */
+import pLimit from "p-limit";
 import type { Pod } from "#api/types/core.v1.ts";
-import { errorMessage, Semaphore, sleep } from "#lib/base/index.ts";
+import { errorMessage, sleep } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import type { KubeletEvents, LocalVolumes } from "#node/kubelet/public.ts";
 import {
@@ -50,7 +51,7 @@ export class VolumeBackups {
    * Backup jobs run one at a time, because each job needs either disk space for a copy of its volumes, or the node's
    * only view directory.
    */
-  readonly #saving = new Semaphore(1);
+  readonly #saving = pLimit(1);
   /**
    * restic skips files whose timestamps match its last snapshot of the path. Skipping is safe only if the volume did
    * not change while restic was taking that snapshot. This cache holds the pairs of volume and repository that are
@@ -68,7 +69,7 @@ export class VolumeBackups {
   }
 
   save(job: VolumeBackupJob, control: BackupJobControl): Promise<VolumeBackupResult> {
-    return this.#saving.run(() => this.#save(job, control));
+    return this.#saving(() => this.#save(job, control));
   }
 
   has(directory: string): Promise<boolean> {

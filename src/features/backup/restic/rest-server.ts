@@ -3,7 +3,8 @@ import { createHash, randomUUID } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { link, open, readdir, rm, stat, statfs } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { type DiskReserve, Semaphore } from "#lib/base/index.ts";
+import pLimit from "p-limit";
+import { type DiskReserve } from "#lib/base/index.ts";
 import { findDiskShortage, makeDirectory, replaceFile, reservesOn, syncDirectory } from "#lib/base/io.ts";
 import { pathsOnRemoteFileSystems } from "#lib/linux/io.ts";
 import { matchesItsName } from "./cache.ts";
@@ -80,7 +81,7 @@ export const keepDamagedFiles: KeepDamagedFiles = (directory, files, action) =>
     }
   });
 
-const shareTurn = new Semaphore(1);
+const shareTurn = pLimit(1);
 
 const isOnShare = async (path: string): Promise<boolean> => (await pathsOnRemoteFileSystems([path])).length > 0;
 
@@ -89,7 +90,7 @@ const isOnShare = async (path: string): Promise<boolean> => (await pathsOnRemote
  * must make no synchronous call on the share.
  */
 async function inTurn<T>(directory: string, work: () => Promise<T>): Promise<T> {
-  return (await isOnShare(directory)) ? shareTurn.run(work) : work();
+  return (await isOnShare(directory)) ? shareTurn(work) : work();
 }
 
 /** Reads one directory at a time. A recursive `readdir` would occupy every thread of the pool. */

@@ -1,5 +1,5 @@
 /** Reads an application's settings back from its releases. The inverse of `applicationManifestsOf`. Pure. */
-import { type Application, decodeSecretText } from "#api/application/index.ts";
+import { type Application, decodeSecretText, hiddenArgumentPrefix } from "#api/application/index.ts";
 import type { Draft } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { PersistentVolumeClaim, Secret } from "#api/types/core.v1.ts";
@@ -32,13 +32,17 @@ export function deployedApplicationOf(state: ApplicationState): Application | un
     const size = String(spec?.resources?.requests?.["storage"] ?? "1Gi");
     return { size, ...(spec?.storageClassName && { storageClass: spec.storageClassName }) };
   };
+  const values = Object.entries(secret?.data ?? {}).map(([key, value]) => [key, decodeSecretText(value)] as const);
+  const { hidden = [], variables = [] } = Object.groupBy(values, ([key]) =>
+    key.startsWith(hiddenArgumentPrefix) ? "hidden" : "variables",
+  );
   return {
     name: deployment.metadata.name!,
     image: image!,
-    args: args.map((each) => each.replaceAll("$$", "$")),
+    args: args.map((each) => hidden.find(([key]) => each === `$(${key})`)?.[1] ?? each.replaceAll("$$", "$")),
     port: ports?.[0]?.containerPort,
     hosts: hosts.filter((host) => admitted.some((rule) => rule.host === host)),
-    env: new Map(Object.entries(secret?.data ?? {}).map(([key, value]) => [nameOf(key), decodeSecretText(value)])),
+    env: new Map(variables.map(([key, value]) => [nameOf(key), value])),
     volumes: volumeMounts.map(({ name, mountPath }) => ({ path: mountPath, ...claimOf(name) })),
     replicas: deployment.spec!.replicas,
     memory: resources?.limits?.["memory"] as string | undefined,

@@ -1,5 +1,5 @@
 /** `agent deploy`: takes an image to an HTTPS URL in one command. It writes ordinary objects, as `apply` does. */
-import { type Application, applicationManifestsOf, hasLiteralPassword } from "#api/application/index.ts";
+import { type Application, applicationManifestsOf } from "#api/application/index.ts";
 import { type ObjectName, resourceReferences } from "#api/client/index.ts";
 import { dumpYaml, isReason } from "#api/index.ts";
 import type { Problem, ProblemCatalog } from "#api/problems/index.ts";
@@ -154,8 +154,6 @@ async function deploy(
   const application = applyChange(name, change, deployedApplicationOf(state));
   const run = { io, catalog, session, application, options, name: { namespace: session.namespace, name } };
   io.error(`Deploying ${describeReleaseTarget(name, session)}\n`);
-  if (hasLiteralPassword(args))
-    io.error("Warning: the namespace's viewers can read the password in the arguments; pass it with --env instead\n");
   const declaration = await declareApplication(applicationOf(), state, { change });
   const preview = async (): Promise<Report> => {
     const plan = await planRelease(applicationOf(), state, declaration);

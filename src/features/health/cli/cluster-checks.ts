@@ -2,6 +2,7 @@
  * Cluster-wide checks. Each node checks itself and its connectivity to its peers. This module collects and compares the
  * results.
  */
+import pLimit from "p-limit";
 import type { Client } from "#api/client/index.ts";
 import { isReason } from "#api/index.ts";
 import { callKubelet, type KubeletCaller } from "#api/kubelet/index.ts";
@@ -11,7 +12,7 @@ import type { CheckResult } from "#app/index.ts";
 import { withOptionalTimeout } from "#cli/connection/index.ts";
 import type { Io } from "#cli/index.ts";
 import type { MemberInfo } from "#cluster/membership/index.ts";
-import { errorMessage, Semaphore, splitHostPort } from "#lib/base/index.ts";
+import { errorMessage, splitHostPort } from "#lib/base/index.ts";
 import { nodeCheckRoute } from "../api/kubelet-routes.ts";
 import { nodeClockSkewMsMax, checkResultOf } from "../app/checks/index.ts";
 import { readClusterState } from "./cluster-state.ts";
@@ -49,12 +50,10 @@ export async function checkCluster(
       .filter(({ peerAddress }) => peerAddress)
       .map(({ name, peerAddress }): [string, string] => [name, splitHostPort(peerAddress).port ?? ""]),
   );
-  const requests = new Semaphore(nodesAtOnce);
+  const requests = pLimit(nodesAtOnce);
   const asked = isLeaderless ? [] : state.nodes;
   const answers = await Promise.all(
-    asked.map(({ metadata }) =>
-      requests.run(() => askNode({ world: { clock }, client, signal }, metadata.name, ports)),
-    ),
+    asked.map(({ metadata }) => requests(() => askNode({ world: { clock }, client, signal }, metadata.name, ports))),
   );
   return [
     ...fromProblems(catalog, "store", state.members && { members }, "a leader reaches all members"),

@@ -1,6 +1,7 @@
 /** `agent support`: writes a redacted archive of state, metrics and logs. Sources that cannot be read are skipped. */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
+import pLimit from "p-limit";
 import type { Client } from "#api/client/index.ts";
 import type { KubeList, KubeObject } from "#api/index.ts";
 import { nodeProxyPath } from "#api/kubelet/index.ts";
@@ -15,7 +16,7 @@ import {
   withProgress,
 } from "#cli/index.ts";
 import { formatData } from "#cli/output/index.ts";
-import { errorMessage, formatBytes, parseJson, Semaphore, shellQuoteIfNeeded, readText } from "#lib/base/index.ts";
+import { errorMessage, formatBytes, parseJson, shellQuoteIfNeeded, readText } from "#lib/base/index.ts";
 import { fileEntry, writeTar } from "#lib/tar/index.ts";
 import { writeFileDurably } from "#store/cluster-snapshot/index.ts";
 import { collectCheckResults } from "./check.ts";
@@ -103,7 +104,7 @@ async function collectCluster(io: Io, bundle: Bundle, client: Client, isReady: b
   const readWithLeader = (path: string) =>
     isReady ? read(path) : Promise.reject(new Error("the API server is not ready"));
   const state: Record<string, readonly KubeObject[]> = {};
-  const lists = new Semaphore(listsAtOnce);
+  const lists = pLimit(listsAtOnce);
   const addList = async (key: string, path: string) => {
     const file = `objects/${key.toLowerCase()}.json`;
     const list = await bundle.attempt(file, async () => parseJson(await read(path)) as KubeList);
@@ -115,7 +116,7 @@ async function collectCluster(io: Io, bundle: Bundle, client: Client, isReady: b
     }
     bundle.addData(file, (state[key] = bundle.redaction.withoutValues(kept)));
   };
-  await Promise.all(Object.entries(supportObjectSources).map(([key, path]) => lists.run(() => addList(key, path))));
+  await Promise.all(Object.entries(supportObjectSources).map(([key, path]) => lists(() => addList(key, path))));
   const nodes = (state["nodes"] ?? []).slice(0, nodesMax).flatMap(({ metadata }) => metadata.name ?? []);
   await bundle.addText("members.json", () => read(coreProblemSources.members.path));
   const metrics = await bundle.attempt("metrics/apiserver.txt", () => read("/metrics"));
@@ -128,8 +129,8 @@ async function collectCluster(io: Io, bundle: Bundle, client: Client, isReady: b
     ...nodes.map((node) => [`metrics/node-${node}.txt`, nodeProxyPath(node, "/metrics")] as const),
     ...nodes.map((node) => [`metrics/node-${node}.json`, nodeProxyPath(node, "/stats/summary")] as const),
   ] as const;
-  const requests = new Semaphore(textsAtOnce);
-  await Promise.all(texts.map(([file, path]) => bundle.addText(file, () => requests.run(() => readWithLeader(path)))));
+  const requests = pLimit(textsAtOnce);
+  await Promise.all(texts.map(([file, path]) => bundle.addText(file, () => requests(() => readWithLeader(path)))));
   return { ...state, ingressEvents: state["events"] } as CoreClusterState;
 }
 

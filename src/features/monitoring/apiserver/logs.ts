@@ -1,6 +1,7 @@
 /** Asks every node to search its logs, and merges the results in time order. */
+import TinyQueue from "tinyqueue";
 import { badRequest, tooManyRequests } from "#api/index.ts";
-import { errorMessage, Heap, PerClientCounter, streamFromChunks } from "#lib/base/index.ts";
+import { errorMessage, PerClientCounter, streamFromChunks } from "#lib/base/index.ts";
 import { compileLogPattern, logLimits, type LogRecord, logTimeOf, type NodeLogQuery } from "../api/index.ts";
 import { listNodes, listRemovedNodes, type MonitoringRequest, namespaceUidOf } from "./endpoint.ts";
 import { readNodeLogs } from "./node-logs.ts";
@@ -50,7 +51,9 @@ async function* gapsOfRemovedNodes(request: MonitoringRequest): Records {
 }
 
 async function* mergeByTime(streams: readonly Records[]): Records {
-  const heads = new Heap<{ time: string; record: LogRecord; stream: Records }>((a, b) => a.time < b.time);
+  const heads = new TinyQueue<{ time: string; record: LogRecord; stream: Records }>([], (a, b) =>
+    a.time < b.time ? -1 : 1,
+  );
   const advance = async (stream: Records): Promise<void> => {
     const { value: record } = await stream.next();
     if (record) heads.push({ time: record.type === "unavailable" ? "" : record.time, record, stream });

@@ -1,9 +1,10 @@
 /** The `metrics` endpoint, which merges the history of all nodes. */
 import * as v from "valibot";
+import pLimit from "p-limit";
 import { badRequest, forbidden } from "#api/index.ts";
 import { kubeletPathOf } from "#api/kubelet/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { compare, errorMessage, Semaphore, readText } from "#lib/base/index.ts";
+import { compare, errorMessage, readText } from "#lib/base/index.ts";
 import { type MetricSeries, type MetricsHistory, selectsObject, type UnavailableNode } from "../api/index.ts";
 import { nodeMetricsRoute } from "../api/kubelet-routes.ts";
 import { addMeasurements, downsample, type Measurement, type MeasurementRow } from "../api/measurement.ts";
@@ -31,7 +32,7 @@ export async function serveMetrics(request: MonitoringRequest): Promise<Response
 
   const merged = new Map<string, Series>();
   const unavailable: UnavailableNode[] = [];
-  const turns = new Semaphore(parallelNodesMax);
+  const turns = pLimit(parallelNodesMax);
   const deadline = new AbortController();
   const cancelDeadline = world.clock.after(timeoutMs, () => deadline.abort(new Error("the node does not respond")));
   const signal = AbortSignal.any([request.signal, deadline.signal]);
@@ -80,7 +81,7 @@ export async function serveMetrics(request: MonitoringRequest): Promise<Response
   const nodes = listNodes(request).filter(
     ({ metadata }) => !isOfNodes || selectsObject(query, `Node/${metadata.name}`),
   );
-  await Promise.all(nodes.map((node) => turns.run(() => addNode(node)))).finally(cancelDeadline);
+  await Promise.all(nodes.map((node) => turns(() => addNode(node)))).finally(cancelDeadline);
   for (const { node, reason } of isOfNodes ? [] : await listRemovedNodes(request)) unavailable.push({ node, reason });
 
   const sorted = [...merged].sort(([a], [b]) => compare(a, b)).map(([, each]) => each);

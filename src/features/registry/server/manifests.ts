@@ -1,4 +1,5 @@
 /** Handles pushed manifests: an image is published to the nodes, and an artifact is stored only on this server. */
+import pLimit from "p-limit";
 import { type Client, undefinedIfNotFound } from "#api/client/index.ts";
 import {
   type ClusterImage,
@@ -11,7 +12,7 @@ import {
   loadedAtAnnotation,
   pushedIndexesAnnotation,
 } from "#api/index.ts";
-import { type Clock, errorMessage, isDiskGuardRefusal, Semaphore } from "#lib/base/index.ts";
+import { type Clock, errorMessage, isDiskGuardRefusal } from "#lib/base/index.ts";
 import { type ImageCommands, upsertClusterImage } from "#node/images/index.ts";
 import {
   choosePlatform,
@@ -66,7 +67,7 @@ interface ChosenImage {
 export class ManifestService {
   readonly #of: ManifestServiceOptions;
   /** Serializes tag changes, because the node stages one image per namespace at a time. */
-  readonly #turn = new Semaphore(1);
+  readonly #turn = pLimit(1);
 
   constructor(of: ManifestServiceOptions) {
     this.#of = of;
@@ -74,7 +75,7 @@ export class ManifestService {
 
   /** Returns warnings once the nodes can run the image. Rejects with RegistryError or the API server's error. */
   put(push: ManifestPush): Promise<readonly string[]> {
-    return this.#turn.run(() => this.#put(push));
+    return this.#turn(() => this.#put(push));
   }
 
   async #put(push: ManifestPush): Promise<readonly string[]> {
@@ -245,7 +246,7 @@ export class ManifestService {
   /** Removes the matching tags that were pushed to this server, and their images. Returns false if none matches. */
   remove(caller: Client, matches: (key: string, tag: Tag) => boolean): Promise<boolean> {
     const { content } = this.#of;
-    return this.#turn.run(async () => {
+    return this.#turn(async () => {
       const found = [...content.tags].filter(([key, tag]) => matches(key, tag));
       for (const [key, tag] of found) {
         await this.#removeImage(caller, tag);
@@ -259,7 +260,7 @@ export class ManifestService {
   /** Removes a manifest that was pushed by digest. Returns false if a tag or a loaded image needs it. */
   removeUntagged(digest: string): Promise<boolean> {
     const { content, images } = this.#of;
-    return this.#turn.run(async () => (await images.blobPath(digest)) === undefined && content.removeLoose(digest));
+    return this.#turn(async () => (await images.blobPath(digest)) === undefined && content.removeLoose(digest));
   }
 
   async #removeImage(caller: Client, tag: Tag | undefined): Promise<void> {
@@ -274,7 +275,7 @@ export class ManifestService {
   /** Drops tags whose images were removed or replaced, and then unreferenced blobs. */
   collect(): Promise<void> {
     const { content, images } = this.#of;
-    return this.#turn.run(async () => {
+    return this.#turn(async () => {
       const pushed = new Set((await images.pushed()).map(({ reference, digest }) => `${reference} ${digest}`));
       for (const [key, { image }] of [...content.tags]) {
         if (image && !pushed.has(`${localRegistry}/${key} ${image.digest}`)) await content.setTag(key, undefined);

@@ -3,7 +3,8 @@
  * so an interrupted transfer leaves the previous copy intact.
  */
 import * as v from "valibot";
-import { equalJson, Semaphore } from "#lib/base/index.ts";
+import pLimit from "p-limit";
+import { equalJson } from "#lib/base/index.ts";
 import { type Infer, tryDecodeJson } from "#lib/base/schema/index.ts";
 import type { KubeletExtensionContext } from "#node/kubelet/public.ts";
 import { volumeSnapshotSchema } from "../api/index.ts";
@@ -36,7 +37,7 @@ export class Manifest {
   readonly #files: KubeletExtensionContext["host"];
   readonly #host: ReplicationHost;
   readonly #directory: string;
-  readonly #turn = new Semaphore(1);
+  readonly #turn = pLimit(1);
   /** The latest cycle of each directory's listed snapshot and its successor. It is not on disk, so that an idle volume causes no writes. */
   readonly #confirmed = new Map<
     string,
@@ -100,7 +101,7 @@ export class Manifest {
       await this.#files.writeFile(`${this.#directory}/.manifest.json`, JSON.stringify({ copyTime, snapshots }), 0o600);
       this.version++;
     };
-    this.#turn.run(write).then(written.resolve, written.reject);
+    this.#turn(write).then(written.resolve, written.reject);
     return written.promise;
   }
 

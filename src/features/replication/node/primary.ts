@@ -1,5 +1,6 @@
 /** Takes snapshots of this node's replicated volumes, and sends them to their standby. */
-import { errorMessage, KeyedLock, Semaphore } from "#lib/base/index.ts";
+import pLimit from "p-limit";
+import { errorMessage, KeyedLock } from "#lib/base/index.ts";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import { type KubeletExtensionContext, RequestError } from "#node/kubelet/public.ts";
 import {
@@ -85,8 +86,8 @@ export class Primary {
       const kept = [...parents, ...source.offered];
       source.offered = source.offered.filter(stays);
       source.standby = standby;
-      const turns = new Semaphore(setsAtOnce);
-      const prune = (directory: string) => turns.run(() => this.tree.keepOnly(name, directory, kept));
+      const turns = pLimit(setsAtOnce);
+      const prune = (directory: string) => turns(() => this.tree.keepOnly(name, directory, kept));
       await Promise.all((await this.tree.directoriesOf(name)).map(prune));
       await this.#host.flush(pool.paths.root);
 
@@ -106,7 +107,7 @@ export class Primary {
           return failed(errorMessage(error));
         }
       };
-      const results = (await Promise.all(sets.map((each) => turns.run(() => captureSet(each))))).flat();
+      const results = (await Promise.all(sets.map((each) => turns(() => captureSet(each))))).flat();
       if (results.some(({ generation }) => generation === next.generation))
         await files.writeFile(this.#lineagePathOf(name), JSON.stringify(next.lineage), 0o600);
       const taken = results.flatMap(({ directory, generation }) => (generation ? { directory, generation } : []));

@@ -1,5 +1,6 @@
 /** A standby's copy of one replication. Each set of volumes is transferred, and fails, by itself. */
-import { errorMessage, raceTimeout, Semaphore } from "#lib/base/index.ts";
+import pLimit from "p-limit";
+import { errorMessage, raceTimeout } from "#lib/base/index.ts";
 import { type KubeletExtensionContext, PoolFullError } from "#node/kubelet/public.ts";
 import type { StandbyCopy, StandbyState, SyncRequest } from "../api/index.ts";
 import type { ReplicationHost } from "./host.ts";
@@ -51,7 +52,7 @@ export class Replica {
   readonly #transfers = new Set<Transfer>();
   readonly #failures = new Map<string, Failure>();
   /** Full transfers can take hours, so they have their own turns. Receivers that run together share the pool's transactions. */
-  readonly #turns = { full: new Semaphore(4), incremental: new Semaphore(8) };
+  readonly #turns = { full: pLimit(4), incremental: pLimit(8) };
 
   constructor(kubelet: KubeletExtensionContext, host: ReplicationHost, tree: SnapshotTree, name: string) {
     this.#kubelet = kubelet;
@@ -157,7 +158,7 @@ export class Replica {
     const { directory, generation, capacityBytes } = volume;
     const { count = 0 } = this.#failures.get(directory) ?? {};
     const isIncremental = previous !== undefined && !previous.isDamaged && (count + 1) % (incrementalAttempts + 1) > 0;
-    return this.#turns[isIncremental ? "incremental" : "full"].run(async () => {
+    return this.#turns[isIncremental ? "incremental" : "full"](async () => {
       abort.signal.throwIfAborted();
       const startMs = this.#nowMs();
       try {

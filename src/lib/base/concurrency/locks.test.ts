@@ -1,6 +1,5 @@
 import { expect, test } from "bun:test";
 import { KeyedLock } from "./keyed-lock.ts";
-import { Semaphore } from "./semaphore.ts";
 
 function recorder() {
   const log: string[] = [];
@@ -30,17 +29,4 @@ test("KeyedLock runs one task per key at a time, in order, and releases the lock
   await end("a2");
   await end("b1");
   await Promise.all(all);
-});
-
-test("Semaphore runs at most `max` tasks at a time, in order", async () => {
-  const semaphore = new Semaphore(2);
-  const { log, work, end } = recorder();
-  const all = ["1", "2", "3", "4"].map((name) => semaphore.run(work(name)));
-  await Bun.sleep(0);
-  expect(log).toEqual(["1 starts", "2 starts"]);
-  await end("2");
-  expect(log.slice(2)).toEqual(["2 ends", "3 starts"]);
-  for (const name of ["1", "3", "4"]) await end(name);
-  await Promise.all(all);
-  expect(log.length).toBe(8);
 });

@@ -1,4 +1,7 @@
-/** Parses and formats IP addresses and CIDR blocks. Parsing is as strict as Go's `netip`, and also rejects zones. */
+/**
+ * Parses and formats IP addresses and CIDR blocks. Parsing is as strict as Go's `netip`, and also rejects zones.
+ * ipaddr.js would read `010.0.0.1` as 8.0.0.1.
+ */
 
 export const ipFamilies = ["IPv4", "IPv6"] as const;
 export type IpFamily = (typeof ipFamilies)[number];

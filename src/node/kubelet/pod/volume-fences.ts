@@ -11,8 +11,9 @@
  * ```
  */
 import * as v from "valibot";
+import pLimit from "p-limit";
 import type { Pod } from "#api/types/core.v1.ts";
-import { equalJson, raceTimeout, Semaphore } from "#lib/base/index.ts";
+import { equalJson, raceTimeout } from "#lib/base/index.ts";
 import type { KubeletDependencies } from "../base.ts";
 import { PathIdentityRecords } from "../storage/identity/path-records.ts";
 import type { VolumeInventory } from "../storage/inventory.ts";
@@ -40,7 +41,7 @@ export class VolumeFences {
   readonly #claims = new Map<string, readonly string[]>();
   /** The directories that the inventory marks, by namespace. */
   readonly #confirmed = new Map<string, readonly string[]>();
-  readonly #turn = new Semaphore(1);
+  readonly #turn = pLimit(1);
   #isStopping = false;
 
   constructor(options: VolumeFencesOptions) {
@@ -67,7 +68,7 @@ export class VolumeFences {
 
   /** Fences exactly these of the namespace's volumes. Cheap if nothing changes. Repeat the call after a rejection. */
   set(namespace: string, volumes: readonly FencedVolume[]): Promise<void> {
-    return this.#turn.run(async () => {
+    return this.#turn(async () => {
       const wanted = this.#isStopping ? [] : volumes;
       const dropsClaim = this.#claims.get(namespace)?.some((name) => !wanted.some(({ claim }) => claim === name));
       if (dropsClaim) await this.#lift(namespace);

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
+import pLimit from "p-limit";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { Semaphore } from "#lib/base/index.ts";
 import { DirectoryUsage } from "./directory-usage.ts";
 
 const disk = { device: "vda", totalBytes: 9000, usedBytes: 8000, availableBytes: 1000, inodes: 900, inodesFree: 100 };
@@ -15,7 +15,7 @@ function setUp(ofDirectory = disk) {
       return { bytes: files.bytes, inodes: 3 };
     },
   };
-  return { world, files, directory: new DirectoryUsage({ world, host, path: "/volumes/a", turn: new Semaphore(1) }) };
+  return { world, files, directory: new DirectoryUsage({ world, host, path: "/volumes/a", turn: pLimit(1) }) };
 }
 
 test("usage is the size of the files, and available space is limited by the volume's size and the disk", async () => {

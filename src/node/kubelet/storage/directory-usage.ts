@@ -3,7 +3,8 @@
  * directories are walked.
  */
 import { dirname } from "node:path/posix";
-import type { Semaphore, World } from "#lib/base/index.ts";
+import type { LimitFunction } from "p-limit";
+import type { World } from "#lib/base/index.ts";
 import type { DiskSpace } from "#node/runtime/index.ts";
 import type { KubeletHost } from "../host.ts";
 import type { FileSystemUsage } from "../stats/machine-usage.ts";
@@ -13,7 +14,7 @@ export interface DirectoryUsageOptions {
   readonly host: Pick<KubeletHost, "fileSystem" | "diskUsage">;
   readonly path: string;
   /** Shared by all volumes on the node, so that one directory is walked at a time. */
-  readonly turn: Semaphore;
+  readonly turn: LimitFunction;
 }
 
 const restMsMin = 60_000;
@@ -54,7 +55,7 @@ export class DirectoryUsage {
     const startMs = world.clock.monotonicMs();
     this.#nextCountMs = Infinity;
     try {
-      return (this.#counted = await turn.run(() => host.diskUsage(path, { pauseMs })));
+      return (this.#counted = await turn(() => host.diskUsage(path, { pauseMs })));
     } catch (error) {
       this.#counted = undefined;
       throw error;

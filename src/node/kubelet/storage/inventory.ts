@@ -1,8 +1,9 @@
 /** Reports this node's local volume and snapshot directories in its LocalVolumeInventory. */
+import pLimit from "p-limit";
 import { type Client, undefinedIfNotFound } from "#api/client/index.ts";
 import { inventoryDirectoriesMax, type LocalDirectory, localVolumeInventories, semanticallyEqual } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { type Cancel, repeat, Semaphore, type World } from "#lib/base/index.ts";
+import { type Cancel, repeat, type World } from "#lib/base/index.ts";
 import type { KubeletHost } from "../host.ts";
 import {
   siblingPath,
@@ -33,7 +34,7 @@ const withdrawalAnnotation = "local.kubun.dev/fence-withdrawal";
 
 export class VolumeInventory {
   readonly #options: VolumeInventoryOptions;
-  readonly #turn = new Semaphore(1);
+  readonly #turn = pLimit(1);
   #cancel: Cancel | undefined;
   /** Most nodes never have a local volume. This flag lets such nodes query the API only once. */
   #isKnownAbsent = false;
@@ -79,7 +80,7 @@ export class VolumeInventory {
 
   /** Resolves once the inventory in the API matches the disk. */
   publish(): Promise<void> {
-    return this.#turn.run(async () => {
+    return this.#turn(async () => {
       const { client, nodeName: name, node } = this.#options;
       const directories = await this.read();
       if (directories.length === 0 && this.#isKnownAbsent) return;

@@ -1,4 +1,5 @@
 /** Sets up local volumes for pods. A new volume's directory is created when its first pod starts, and is never recreated. */
+import pLimit from "p-limit";
 import {
   describeHolder,
   isLocalVolume,
@@ -14,7 +15,7 @@ import {
   volumeRecordOf,
 } from "#api/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
-import { Semaphore, type World } from "#lib/base/index.ts";
+import { type World } from "#lib/base/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
 import { DirectoryUsage } from "./directory-usage.ts";
@@ -45,7 +46,7 @@ export class LocalVolumeMounts implements VolumePlugin {
   /** Rejects, or waits, to keep a pod from starting on a replicated volume. Set by the extension that replicates it. */
   admitReplicated: ((pod: Pod, volume: PersistentVolume, signal: AbortSignal) => Promise<void>) | undefined;
   readonly #options: LocalVolumeMountsOptions;
-  readonly #countingTurn = new Semaphore(1);
+  readonly #countingTurn = pLimit(1);
 
   constructor(options: LocalVolumeMountsOptions) {
     this.#options = options;

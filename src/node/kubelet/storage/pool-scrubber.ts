@@ -1,7 +1,8 @@
 /** Scrubs the pool when it is due or btrfs counts an error, and keeps track of the subvolumes that have unreadable files. */
 import { basename, dirname } from "node:path/posix";
 import * as v from "valibot";
-import { equalJson, Semaphore, type World } from "#lib/base/index.ts";
+import pLimit from "p-limit";
+import { equalJson, type World } from "#lib/base/index.ts";
 import { type Infer, tryDecodeJson } from "#lib/base/schema/index.ts";
 import type { KubeletHost } from "../host.ts";
 import { isVolumeDirectoryName, localDirectories } from "./local-directories.ts";
@@ -39,7 +40,7 @@ const snapshotTrees = ["sent", "received"];
 
 export class PoolScrubber {
   readonly #options: PoolScrubberOptions;
-  readonly #turn = new Semaphore(1);
+  readonly #turn = pLimit(1);
   readonly #stopped = new AbortController();
   #record: ScrubRecord = { dueAtMs: Infinity, errors: Infinity, damage: {} };
   #saved: ScrubRecord | undefined;
@@ -93,7 +94,7 @@ export class PoolScrubber {
   scrub(): Promise<void> {
     this.#background?.abort();
     return (this.#next ??= Promise.resolve().then(() =>
-      this.#turn.run(() => {
+      this.#turn(() => {
         this.#next = undefined;
         return this.#scrub("urgent");
       }),
@@ -104,13 +105,13 @@ export class PoolScrubber {
   async follow(): Promise<void> {
     if (Object.keys(this.#record.damage).length === 0) return;
     this.#background?.abort();
-    await this.#turn.run(() => this.#follow());
+    await this.#turn(() => this.#follow());
   }
 
   async #inBackground(work: () => Promise<void>): Promise<void> {
     const { clock, log } = this.#options.world;
     this.#isBusy = true;
-    await this.#turn.run(work).catch((error: unknown) => {
+    await this.#turn(work).catch((error: unknown) => {
       if (!this.#stopped.signal.aborted) log.warn("failed to check the pool for damage", { error });
       this.#restsUntilMs = Math.max(this.#restsUntilMs, clock.monotonicMs() + rest.msMin);
     });

@@ -1,7 +1,8 @@
 /** Opens the btrfs pool of replicated volumes on first use, keeps it at the right size, and watches its health. */
 import { basename } from "node:path/posix";
+import pLimit from "p-limit";
 import type { ComponentProblem } from "#api/problems/index.ts";
-import { type Cancel, errorMessage, formatBytes, raceTimeout, repeat, Semaphore, type World } from "#lib/base/index.ts";
+import { type Cancel, errorMessage, formatBytes, raceTimeout, repeat, type World } from "#lib/base/index.ts";
 import type { KubeletHost } from "../host.ts";
 import { isVolumeDirectoryName, localDirectories, poolPathsOf } from "./local-directories.ts";
 import type { VolumeConsumer } from "./pod-storage.ts";
@@ -65,8 +66,8 @@ export class VolumePool {
   readonly paths: PoolPaths;
   readonly #options: VolumePoolOptions;
   readonly #scrubber: PoolScrubber;
-  readonly #turn = new Semaphore(1);
-  readonly #mounted = new Semaphore(1);
+  readonly #turn = pLimit(1);
+  readonly #mounted = pLimit(1);
   #opened: Promise<void> | undefined;
   #cancels: readonly Cancel[] = [];
   #isStopped = false;
@@ -147,10 +148,10 @@ export class VolumePool {
   /** Makes room for `bytes` of a copy, or rejects. Cheap while the pool has enough free space. */
   async reserve(bytes: number): Promise<void> {
     await this.open();
-    await this.#turn.run(() => this.#resizeFor(bytes));
+    await this.#turn(() => this.#resizeFor(bytes));
     const missingBytes = bytes + volumeReserveBytes - this.#roomBytes;
     if (missingBytes > 0 && (await this.#options.makeRoom?.(this.paths.root, missingBytes, "a copy of a volume")))
-      await this.#turn.run(() => this.#resizeFor(bytes));
+      await this.#turn(() => this.#resizeFor(bytes));
     if (this.#roomBytes - bytes < volumeReserveBytes)
       throw new PoolFullError(
         `the pool of replicated volumes has only ${formatBytes(Math.max(0, this.#roomBytes))} free; free up space on its disk`,
@@ -164,7 +165,7 @@ export class VolumePool {
   async fit(): Promise<void> {
     await this.open();
     await this.#listVolumes();
-    await this.#turn.run(() => this.#resizeFor(0));
+    await this.#turn(() => this.#resizeFor(0));
     if (this.#state?.isReadOnly) throw new Error(`${this.fault}; run "agent status" for next steps`);
   }
 
@@ -187,7 +188,7 @@ export class VolumePool {
   /** Returns the unused space to the disk without the usual delay. Never rejects. */
   async shrinkNow(): Promise<void> {
     if (!this.#state?.image) return;
-    while (await this.#turn.run(() => this.#shrink(0)));
+    while (await this.#turn(() => this.#shrink(0)));
   }
 
   /** Verifies all data in the pool, and updates `damaged`. Rejects if the pool is read-only. */
@@ -216,7 +217,7 @@ export class VolumePool {
 
   /** The pool is not mounted again during `action`, which would find it empty. */
   whileMounted<T>(action: () => Promise<T>): Promise<T> {
-    return this.#mounted.run(action);
+    return this.#mounted(action);
   }
 
   /** Like `damaged`, but exact for the subvolumes that exist at the call. Free while no damage is known. */
@@ -271,7 +272,7 @@ export class VolumePool {
       if (state.isReadOnly) return this.#remount();
       if (!(await this.#resizeFor(0))) await this.#shrink(shrinkDelayMs);
     };
-    void this.#turn.run(adjust).finally(() => (this.#isAdjusting = false));
+    void this.#turn(adjust).finally(() => (this.#isAdjusting = false));
   }
 
   #observe(): PoolState | undefined {

@@ -2,11 +2,12 @@
  * Keeps one volume from taking the space of the others. Before the disk of the local volumes or the pool fills, it stops
  * the writer that is furthest over its claim, and only then frees the files of deleted claims.
  */
+import pLimit from "p-limit";
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import { isMountOnlyPod, isReason, localDirectoryOf, storageBytes } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { type Cancel, coalescedDelayMs, isWithin, raceTimeout, repeat, Semaphore } from "#lib/base/index.ts";
+import { type Cancel, coalescedDelayMs, isWithin, raceTimeout, repeat } from "#lib/base/index.ts";
 import { DeletedFiles, type DeletedFilesOptions, type RoomNeed } from "./deleted-files.ts";
 import { localDirectories, localPathOf } from "./local-directories.ts";
 import {
@@ -63,8 +64,8 @@ export class VolumeSpace {
   readonly #options: VolumeSpaceOptions;
   readonly #deleted: DeletedFiles;
   readonly #meter: VolumeMeter;
-  readonly #stopping = new Semaphore(1);
-  readonly #freeing = new Semaphore(1);
+  readonly #stopping = pLimit(1);
+  readonly #freeing = pLimit(1);
   readonly #readings = new Map<Space, Reading>();
   /** The room that the last relief has left. Nothing more is done until the shortage gets worse. */
   readonly #relievedAt = new Map<Space, number>();
@@ -208,7 +209,7 @@ export class VolumeSpace {
 
   #stopWriter(space: Space): Promise<"stopped" | "none" | "undecided"> {
     const { world, pool } = this.#options;
-    return this.#stopping.run(async () => {
+    return this.#stopping(async () => {
       const reading = this.#readings.get(space) ?? this.#read(space);
       if (!this.#isWorse(space, this.#roomOf(space))) return "none";
       const writers = this.#writersIn(space);
@@ -268,7 +269,7 @@ export class VolumeSpace {
       if (space === "disk") await pool.shrinkNow();
       return need.isMet(freed);
     };
-    return this.#freeing.run(async () => {
+    return this.#freeing(async () => {
       for (let room = this.#roomOf(space); room.roomBytes < roomFloorOf(room); room = this.#roomOf(space))
         if ((await this.#stopWriter(space)) !== "undecided") break;
       return this.#deleted.free({ ...need, helps, isMet });

@@ -180,7 +180,7 @@ test("a malformed network record is treated as missing", () => {
 const current = { publicPaths: "encrypted" } as const;
 const upgraded = { publicPaths: "inherited" } as const;
 
-test.each<[string, Partial<NetworkRecord>, Partial<NetworkRecord>, string]>([
+test.each<[string, Partial<NetworkRecord>, Partial<NetworkRecord>, "blocked" | "wireguard" | "vxlan"]>([
   ["neither has WireGuard", current, current, "blocked"],
   ["a probe of a plain route has passed", { ...current, routes: { n2: 1500 } }, current, "blocked"],
   [

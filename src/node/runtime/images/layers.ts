@@ -1,5 +1,6 @@
 /** Unpacks the layers of an image into the store, and writes its record. */
-import { isDiskGuardRefusal, Semaphore } from "#lib/base/index.ts";
+import pLimit from "p-limit";
+import { isDiskGuardRefusal } from "#lib/base/index.ts";
 import { RuntimeError } from "../types.ts";
 import { type Descriptor, digestMismatch, type ImageManifest, parseImageConfig } from "./manifest.ts";
 import type { ImageRecord, ImageStore, StoredLayer } from "./store.ts";
@@ -152,10 +153,10 @@ type InstallLayer = (layer: Descriptor, index: number, bytesMax?: number) => Pro
 
 /** Installs one layer at a time, because each gets the bytes that the earlier ones have left. */
 function withUnpackLimit(install: InstallLayer, bytesMax: number): InstallLayer {
-  const turn = new Semaphore(1);
+  const turn = pLimit(1);
   let leftBytes = bytesMax;
   return (layer, index) =>
-    turn.run(async () => {
+    turn(async () => {
       const grantedBytes = leftBytes;
       // A layer that fails returns nothing, because its files are deleted in the background.
       leftBytes = 0;

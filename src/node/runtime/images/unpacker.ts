@@ -1,6 +1,7 @@
 /** Runs `agent init unpack` and `agent init checksum`, a few at a time. */
 import { resolve } from "node:path";
-import { type DiskReserve, errorMessage, FairSemaphore, Semaphore } from "#lib/base/index.ts";
+import pLimit, { type LimitFunction } from "p-limit";
+import { type DiskReserve, errorMessage, FairSemaphore } from "#lib/base/index.ts";
 import { reservesOn, runProgram, statFileSystem } from "#lib/base/io.ts";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import { RuntimeError } from "../types.ts";
@@ -28,7 +29,7 @@ export class Unpacker {
   readonly #command: readonly string[];
   readonly #diskReserves: () => readonly DiskReserve[];
   readonly #all = new FairSemaphore(parallelMax.ofAll);
-  readonly #origins = new Map<string, { readonly turns: Semaphore; users: number }>();
+  readonly #origins = new Map<string, { readonly turns: LimitFunction; users: number }>();
 
   constructor(agentCommand: readonly string[], diskReserves: () => readonly DiskReserve[]) {
     this.#command = agentCommand;
@@ -42,7 +43,7 @@ export class Unpacker {
     signal: AbortSignal | undefined,
   ): Promise<UnpackSuccess> {
     const key = `${namespace} ${origin}`;
-    const own = this.#origins.get(key) ?? { turns: new Semaphore(parallelMax.ofOrigin), users: 0 };
+    const own = this.#origins.get(key) ?? { turns: pLimit(parallelMax.ofOrigin), users: 0 };
     this.#origins.set(key, own);
     own.users++;
     const work = async () => {
@@ -55,7 +56,7 @@ export class Unpacker {
       return this.#run(await open(), [resolve(directory), ...flags], signal);
     };
     try {
-      return await own.turns.run(() => this.#all.run(namespace, work));
+      return await own.turns(() => this.#all.run(namespace, work));
     } finally {
       if (--own.users === 0) this.#origins.delete(key);
     }

@@ -2,7 +2,7 @@
  * Disk space set aside for the log as a file of zeros, where no other process can take it. When the disk is full, the
  * file becomes the next log segment, so that pods and objects can still be deleted.
  */
-import { Semaphore } from "#lib/base/index.ts";
+import pLimit from "p-limit";
 import type { Disk } from "./disk.ts";
 import { isDiskFullError } from "./disk.ts";
 
@@ -19,7 +19,7 @@ export class SpaceReserve {
   readonly sizeBytes: number;
   readonly #disk: Disk;
   readonly #directory: string;
-  readonly #turns = new Semaphore(1);
+  readonly #turns = pLimit(1);
 
   constructor({ disk, directory, sizeBytes }: SpaceReserveOptions) {
     this.sizeBytes = sizeBytes;
@@ -32,7 +32,7 @@ export class SpaceReserve {
    * reserve.
    */
   take(use: (path: string) => Promise<void>): Promise<boolean> {
-    return this.#turns.run(async () => {
+    return this.#turns(async () => {
       if (!(await this.#names()).includes(name)) return false;
       await use(this.#path);
       return true;
@@ -41,7 +41,7 @@ export class SpaceReserve {
 
   /** Grows the file to its full size. Returns false if the disk fills up first, keeping what was allocated. */
   fill(): Promise<boolean> {
-    return this.#turns.run(async () => {
+    return this.#turns(async () => {
       const names = await this.#names();
       try {
         await this.#grow(names.includes(name));

@@ -1,6 +1,7 @@
 /**
  * Computes when a schedule is due, in its own time zone. As upstream, a local time that daylight saving skips has no
- * run, and a repeated local time has two.
+ * run, and a repeated local time has two. `Bun.cron.parse` and croner do the opposite. The dashboard runs this module
+ * too, and not every browser has `Temporal`.
  */
 import { Cache } from "#lib/cache/index.ts";
 import type { Schedule } from "./schedule.ts";

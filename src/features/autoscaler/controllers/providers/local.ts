@@ -3,7 +3,8 @@
  */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { cidrOf, Semaphore } from "#lib/base/index.ts";
+import pLimit from "p-limit";
+import { cidrOf } from "#lib/base/index.ts";
 import { nft, NftBatch, NftSocket } from "#lib/netlink/index.ts";
 import { localNetwork } from "../hosts.ts";
 import type { MachineProvider } from "../provider.ts";
@@ -31,12 +32,12 @@ const agentOf = (settings: Settings, name: string) => ({
 });
 
 export function localProvider(settings: ProviderSettings): MachineProvider {
-  const wiring = new Semaphore(1);
+  const wiring = pLimit(1);
   return {
     async create(poolMachine, token, signal) {
       const { name, host = "" } = poolMachine.machine;
       if (!Bun.which("ip")) throw new Error("the ip command is missing; install iproute2");
-      await wiring.run(() => runProviderCommand(["sh", "-e"], { input: connectScript(name, host), signal }));
+      await wiring(() => runProviderCommand(["sh", "-e"], { input: connectScript(name, host), signal }));
       masquerade();
       const pods = ["--max-pods", String(poolMachine.pool.spec.capacity["pods"] ?? 110)];
       const input = startScript(agentOf(settings, name), [...joinArguments(settings, poolMachine), ...pods], token);

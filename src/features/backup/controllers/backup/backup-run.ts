@@ -8,6 +8,7 @@
  * The store is saved last, so any backup that a restore finds in a repository is complete. If the other parts are slow, the
  * store is also saved early, so that neither a tenant's hook nor a worker can delay it.
  */
+import pLimit from "p-limit";
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import {
   clusterImages,
@@ -19,15 +20,7 @@ import {
   withoutTaggedDigests,
   serverLabel,
 } from "#api/index.ts";
-import {
-  errorMessage,
-  fairOrder,
-  fairShare,
-  raceTimeout,
-  repeat,
-  Semaphore,
-  shellQuoteIfNeeded,
-} from "#lib/base/index.ts";
+import { errorMessage, fairOrder, fairShare, raceTimeout, repeat, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { type BackupSource, claimOfVolume } from "../../api/backup-sources.ts";
 import {
   clusterRepository,
@@ -124,7 +117,7 @@ export class BackupRun {
   /** Results of `#prepare`, by `repositoryKeyOf`. */
   readonly #prepared = new Map<string, Promise<void>>();
   readonly #unreachableNodes: UnreachableNodes;
-  readonly #recordingLoss = new Semaphore(1);
+  readonly #recordingLoss = pLimit(1);
   /** The repositories in which restic has met damage during this attempt, by `repositoryKeyOf`. */
   readonly #suspects = new Map<string, RepositoryName>();
   /** The names of the repositories that have lost data, which this backup must upload again. */
@@ -195,7 +188,7 @@ export class BackupRun {
     await Promise.any(cluster.map((name) => this.#prepare(repositories, name))).catch(({ errors }: AggregateError) => {
       throw errors[0];
     });
-    const turns = new Semaphore(nodeConcurrency);
+    const turns = pLimit(nodeConcurrency);
     const saveStream = (name: string, read: () => AsyncIterable<Uint8Array>) =>
       this.#saveHere(repositories, cluster, name, (repository, options) => repository.saveStream(name, read, options));
     const readObjects = () =>
@@ -216,7 +209,7 @@ export class BackupRun {
     const misfits = this.#findMisfits(plan.nodes, rules);
     const saveNode = async (node: NodeBackupPlan): Promise<void> => {
       const own = node.sources.some(isHostPath) ? await misfits : [];
-      await turns.run(() => this.#saveNode(repositories, node, own));
+      await turns(() => this.#saveNode(repositories, node, own));
     };
     const saving = Promise.all([
       saveObjects(),
@@ -460,7 +453,7 @@ export class BackupRun {
     }
     for (const { metadata } of affected) {
       // Several repositories may be missing, so each write must build on the previous one.
-      await this.#recordingLoss.run(async () => {
+      await this.#recordingLoss(async () => {
         const backup = await undefinedIfNotFound(this.#context.client.get(backups, { name: metadata.name }));
         if (backup === undefined) return;
         const findings = backupCopyCheckStatusOf(backup, new Map([[key, { snapshotIds: [] }]]), newestSequence);

@@ -1,5 +1,4 @@
 /** Converts a service's process settings into a container and its options. */
-import { hasLiteralPassword } from "#api/application/index.ts";
 import { type ContainerOptions, isNamespacedSysctl, type Manifest, ulimitNames } from "#api/index.ts";
 import type { Container, Probe, ResourceRequirements, Secret, SecurityContext, Signal } from "#api/types/core.v1.ts";
 import { parseComposeDuration } from "../load/short-forms.ts";
@@ -33,7 +32,7 @@ export function convertContainer(
   context: ServiceContext,
   { routedPort, isBalanced }: { routedPort: number | undefined; isBalanced: boolean },
 ): ConvertedContainer {
-  const { service, name, notes, at } = context;
+  const { service, name } = context;
   const { entrypoint, command } = service;
   const entries = Object.entries(service.environment ?? {}).filter(
     (entry): entry is [string, string] => entry[1] !== null,
@@ -46,16 +45,6 @@ export function convertContainer(
   const process = { command: values.expanded(entrypoint), args: values.expanded(command) };
   const { readinessProbe, healthcheck } = healthOf(context, routedPort, values);
   const lifecycle = lifecycleOf(context, isBalanced, values);
-  const commands = {
-    entrypoint: process.command,
-    command: process.args,
-    healthcheck: readinessProbe?.exec?.command,
-    post_start: lifecycle?.postStart?.exec?.command,
-    pre_stop: lifecycle?.preStop?.exec?.command,
-  };
-  for (const [key, words = []] of Object.entries(commands))
-    if (hasLiteralPassword(words))
-      notes.warn(at(key), "the namespace's viewers can read this password; move it to a variable");
   const secret = values.toSecret();
   const { securityContext, user } = securityOf(context);
   const container: Container = omitEmptyFields({

@@ -361,9 +361,17 @@ test.each(["mapping", "list"])("viewers cannot read a variable in a %s of labels
 test.each([
   [{ command: "redis-server --requirepass hunter2" }, true],
   [{ healthcheck: { test: ["CMD", "check", "db://me:hunter2@db"] } }, true],
-  [{ command: "redis-server --requirepass ${KEY}" }, false],
-  [{ command: "serve --password-file /run/secrets/key --no-password --verbose" }, false],
-])("%j warns of a visible password: %p", (service, warns) => {
+  [{ healthcheck: { test: "check --token=hunter2" } }, true],
+  [{ command: "serve --password-file hunter2 --no-password hunter2" }, false],
+])("%j hides a literal password from viewers: %p", (service, hides) => {
   const file = JSON.stringify({ services: { web: { image: "web", ...service } } });
-  expect(convertTestProject(file, {}, { ".env": "KEY=hunter2" }).warnings.join().includes("viewers")).toBe(warns);
+  const { workload, objects } = convertTestProject(file).services.get("web")!;
+  const values = objects.flatMap((each) => Object.values((each as { data?: Record<string, string> }).data ?? {}));
+  expect(JSON.stringify(workload).includes("hunter2")).toBe(!hides);
+  expect(
+    values
+      .map((each) => atob(each))
+      .join()
+      .includes("hunter2"),
+  ).toBe(hides);
 });

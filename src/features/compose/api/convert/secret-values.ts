@@ -1,8 +1,8 @@
 /**
  * Keeps a service's variables out of its pod template, which viewers can read. That includes the words of a command that
- * contain a variable, as in `redis-server --requirepass ${PASSWORD}`.
+ * contain a variable, as in `redis-server --requirepass ${PASSWORD}`, or what looks like a password.
  */
-import { encodeSecretText, escapeEnvReferences } from "#api/application/index.ts";
+import { encodeSecretText, escapeEnvReferences, hasLiteralPassword } from "#api/application/index.ts";
 import type { Manifest } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { contentHashOf, hiddenWordPrefix } from "#features/releases/api/index.ts";
@@ -48,15 +48,18 @@ export class SecretValues {
     const isPublic = (name: string) => /(^|_)(PORT|HOST|USER|NAME|DB|DATABASE|PATH)$/i.test(name) && !isStored(name);
     const symbolsOf = (text: string) => text.replaceAll(/[\w.$-]/g, "");
     const isPlain = symbolsOf(variables.replaceAll(/\$\{[^}]*\}/g, "")) === symbolsOf(words.join(" "));
-    if (names.length === 0 || (isPlain && names.every(isPublic))) return [...words];
+    if (!words.some(hasLiteralPassword) && (names.length === 0 || (isPlain && names.every(isPublic))))
+      return [...words];
     return ["/bin/sh", "-c", `exec ${this.#hide(words, (name) => `"$${name}"`, shellQuoteIfNeeded).join(" ")}`];
   }
 
   #hide(words: readonly string[], reference: (name: string) => string, literal: (word: string) => string): string[] {
     const template = this.#context.templates.get(JSON.stringify(words)) ?? words;
     const useAt = (index: number) => (template.length === words.length ? [template[index]] : [template, index]);
+    const isLiteral = (word: string, index: number) =>
+      template.includes(word) && !hasLiteralPassword(word, index, words);
     return words.map((word, index) =>
-      template.includes(word) ? literal(word) : reference(this.add(useAt(index), word)),
+      isLiteral(word, index) ? literal(word) : reference(this.add(useAt(index), word)),
     );
   }
 

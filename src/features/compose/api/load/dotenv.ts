@@ -1,4 +1,4 @@
-/** Parses `.env` and `env_file` as Docker Compose does. Its rules differ from the dotenv packages. */
+/** Parses `.env` and `env_file` as Docker Compose does. `util.parseEnv` and the dotenv packages do not interpolate. */
 import { getKey, lookupTable, parseEnvLines } from "#lib/base/index.ts";
 import { ComposeError, orComposeError, TooLargeError } from "../diagnostics.ts";
 import { interpolate, type Variables } from "./interpolate.ts";

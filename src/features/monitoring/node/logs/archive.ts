@@ -6,7 +6,8 @@ import { constants, existsSync } from "node:fs";
 import { open, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import * as v from "valibot";
-import { Retention, Semaphore, type World } from "#lib/base/index.ts";
+import pLimit from "p-limit";
+import { Retention, type World } from "#lib/base/index.ts";
 import { makeDirectory, readJsonFile, replaceFile, syncDirectory, syncFile } from "#lib/base/io.ts";
 import { removeTreeExceptMounts } from "#lib/linux/io.ts";
 import { type Chunk, chunksOf, type RunLog } from "./chunks.ts";
@@ -39,7 +40,7 @@ export class LogArchive {
   readonly #world: World;
   readonly #options: LogArchiveOptions;
   readonly #retention: Retention;
-  readonly #lock = new Semaphore(1);
+  readonly #lock = pLimit(1);
   readonly #crashLoops = new CrashLoops();
   #isLoaded = false;
   /** The size of the archive when the disk ran low. */
@@ -122,7 +123,7 @@ export class LogArchive {
   }
 
   #exclusively<T>(work: () => Promise<T>): Promise<T> {
-    return this.#lock.run(async () => {
+    return this.#lock(async () => {
       if (!this.#isLoaded) await this.#load();
       return work();
     });

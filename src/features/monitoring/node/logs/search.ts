@@ -2,7 +2,8 @@
  * Merges live and archived logs in time order. Segments and chunks wait in a heap under their first time, and are read
  * only when the merge reaches them, so memory depends on how many runs overlap. For the last lines, it runs backward.
  */
-import { Heap, UnreadableFormatError } from "#lib/base/index.ts";
+import TinyQueue from "tinyqueue";
+import { UnreadableFormatError } from "#lib/base/index.ts";
 import { type LogHistoryQuery, logLimits, logTimeOf } from "../../api/index.ts";
 import { chunksOf, type RunLog } from "./chunks.ts";
 import { createLineFilter } from "./lines.ts";
@@ -67,7 +68,7 @@ class Search {
   readonly #range: TimeRange;
   readonly #filter: ReturnType<typeof createLineFilter>;
   readonly #liveIds: ReadonlySet<string>;
-  readonly #sources: Heap<Source>;
+  readonly #sources: TinyQueue<Source>;
   /** Read chunks and damaged segments. A run is archived twice if the kubelet crashes before it removes the container. */
   readonly #visited = new Set<string>();
   readonly #startCpuMs = cpuMs();
@@ -80,7 +81,9 @@ class Search {
     this.#range = { time: logTimeOf(sinceMs), endTime: logTimeOf(untilMs) };
     this.#filter = createLineFilter(grep);
     this.#liveIds = new Set(request.live.map(({ run }) => run.id));
-    this.#sources = new Heap((a, b) => (a.time === b.time ? a.rank < b.rank : a.time < b.time !== this.#isBackward));
+    this.#sources = new TinyQueue<Source>([], (a, b) =>
+      a.time === b.time ? a.rank - b.rank : a.time < b.time === this.#isBackward ? 1 : -1,
+    );
   }
 
   get isDone(): boolean {

@@ -1,9 +1,10 @@
 /** Delegates authentication and authorization to the API server, with cached TokenReviews and SubjectAccessReviews. */
+import pLimit from "p-limit";
 import type { TokenReview } from "#api/types/authentication.v1.ts";
 import type { SubjectAccessReview } from "#api/types/authorization.v1.ts";
 import type { Client } from "#api/client/index.ts";
 import { classifyTokenError, revocationsPath, revokedReason } from "#api/kubun/index.ts";
-import { Semaphore, unverifiedClaims, type World } from "#lib/base/index.ts";
+import { unverifiedClaims, type World } from "#lib/base/index.ts";
 import type { RevocationList } from "#lib/pki/io.ts";
 import { ReviewCache } from "./review-cache.ts";
 
@@ -48,7 +49,7 @@ const tokenLengthMax = 16 * 1024;
 /** All methods reject when the API server does not answer. */
 export class DelegatedAuth {
   readonly #options: DelegatedAuthOptions;
-  readonly #slots = new Semaphore(concurrentReviewsMax);
+  readonly #slots = pLimit(concurrentReviewsMax);
   #pending = 0;
   readonly #users: ReviewCache<TokenReviewResult>;
   readonly #decisions: ReviewCache<AccessDecision>;
@@ -129,7 +130,7 @@ export class DelegatedAuth {
     const { client, world } = this.#options;
     if (this.#pending >= pendingMax) throw new Error("too many reviews are waiting for the API server");
     this.#pending++;
-    return this.#slots.run(async () => {
+    return this.#slots(async () => {
       const { promise: late, reject } = Promise.withResolvers<never>();
       const cancel = world.clock.after(timeoutMs, () => reject(new Error("the API server does not answer")));
       const answer = client.raw(`/apis/${group}/v1/${plural}`, { method: "POST", body: JSON.stringify({ spec }) });

@@ -1,6 +1,7 @@
 /** A durable map from host paths to what the kubelet remembers about them. */
 import * as v from "valibot";
-import { equalJson, Semaphore } from "#lib/base/index.ts";
+import pLimit from "p-limit";
+import { equalJson } from "#lib/base/index.ts";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import type { KubeletHost } from "../../host.ts";
 
@@ -11,7 +12,7 @@ export class PathIdentityRecords<T> {
   readonly #host: KubeletHost;
   readonly #file: string;
   readonly #schema: v.GenericSchema<T>;
-  readonly #writing = new Semaphore(1);
+  readonly #writing = pLimit(1);
   #records: ReadonlyMap<string, T> | undefined;
 
   constructor(host: KubeletHost, file: string, schema: v.GenericSchema<T>) {
@@ -31,7 +32,7 @@ export class PathIdentityRecords<T> {
 
   /** Writes to the disk only if the record changes. `undefined` deletes the record. */
   set(path: string, record: T | undefined): Promise<void> {
-    return this.#writing.run(async () => {
+    return this.#writing(async () => {
       const before = await this.read();
       if (equalJson(before.get(path), record)) return;
       const entries = [...before].filter(([key]) => key !== path).slice(1 - recordsMax);

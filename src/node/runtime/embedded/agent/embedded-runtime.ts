@@ -9,7 +9,8 @@ import { mkdirSync, readdirSync, symlinkSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { release } from "node:os";
 import { isAbsolute, join, relative, resolve } from "node:path";
-import { type Cancel, type DiskReserve, KeyedLock, repeat, Semaphore, type World } from "#lib/base/index.ts";
+import pLimit from "p-limit";
+import { type Cancel, type DiskReserve, KeyedLock, repeat, type World } from "#lib/base/index.ts";
 import { parseSignal } from "#lib/linux/index.ts";
 import {
   architecture,
@@ -152,7 +153,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   readonly #listeners = new Set<(sandboxId: string) => void>();
   readonly #appArmor: AppArmorProfiles;
   readonly #locks = new KeyedLock();
-  readonly #starts = new Semaphore(sandboxStartsMax);
+  readonly #starts = pLimit(sandboxStartsMax);
   #host: SandboxHost | undefined;
   #lastHostId: number | undefined;
   #usage: UsageReader | undefined;
@@ -266,7 +267,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
     const createdAtMs = this.#world.clock.now();
     const sandbox = new Sandbox(host, newSandboxRecord({ id: this.#newId(), createdAtMs, config, ...hostId }));
     try {
-      const pid = await this.#starts.run(() => sandbox.create());
+      const pid = await this.#starts(() => sandbox.create());
       const { ips } = config.hostNetwork ? { ips: [] } : await this.#attach(sandbox, pid);
       this.#sandboxes.set(sandbox.id, sandbox);
       if (!(await sandbox.connect())) throw new RuntimeError("CreateFailed", "the sandbox has ended");
