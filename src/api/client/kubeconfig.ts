@@ -173,8 +173,8 @@ export function parseKubeconfigDocument(text: string): Kubeconfig {
   try {
     [parsed = {}] = parseYamlDocuments(text);
   } catch (error) {
-    // The reason could quote a credential.
-    const line = /\bline \d+/.exec((error as Error).message)?.[0] ?? "its start";
+    // A reason with other characters could quote a credential.
+    const line = /\bline \d+(: [a-z ]+$)?/.exec((error as Error).message)?.[0] ?? "its start";
     throw new KubeconfigError(`kubeconfig is not valid YAML at ${line}`, { cause: error });
   }
   if (!isJsonObject(parsed)) throw new KubeconfigError("kubeconfig is not a mapping");
