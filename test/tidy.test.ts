@@ -375,7 +375,7 @@ const filesWithIo: readonly string[] = [
   "node/network/cni/{attachments,cni-network,directories,execute,monitor,named-namespaces}.ts",
   "node/network/cni/{entry,built-in-plugin,veth-pair}.ts",
   "node/network/paths/{keys,probe-packet,probe-sockets,state-file,wireguard-go}.ts",
-  "node/network/firewall/{firewall,firewalld,host-firewalls,iptables}.ts",
+  "node/network/firewall/{firewall,firewalld,iptables,nftables}.ts",
   "node/policy/nft-policy-table.ts",
   "node/proxy/dataplanes/**",
   "node/proxy/health-check-ports.ts",

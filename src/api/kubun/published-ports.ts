@@ -5,7 +5,7 @@ import type { Node, Pod, Service } from "../types/core.v1.ts";
 /** If `true` on a Service or a pod, the host's rules for incoming traffic decide who reaches its ports on a node. */
 export const firewalledLabel = "kubun.dev/behind-host-firewall";
 
-/** Informational annotation of a Node whose firewall denies by default: a `HostFirewall` as JSON. */
+/** Informational annotation of a Node whose firewall denies by default: JSON that matches `hostFirewallSchema`. */
 export const hostFirewallAnnotation = "kubun.dev/host-firewall";
 
 const hostFirewallSchema = v.object({
@@ -15,21 +15,14 @@ const hostFirewallSchema = v.object({
   /** The ranges of ports that each of the firewalls names in a rule that accepts. */
   named: v.array(v.array(v.tuple([v.number(), v.number()]))),
 });
-export type HostFirewall = v.InferOutput<typeof hostFirewallSchema>;
-
-export interface PublishedPort {
-  readonly protocol: string;
-  readonly number: number;
-  /** Defaults to all addresses of the node. */
-  readonly address?: string | undefined;
-}
 
 const isFirewalled = ({ metadata }: Pod | Service): boolean => metadata.labels?.[firewalledLabel] === "true";
 
+const portOf = (number: number | undefined, protocol = "TCP", address?: string) =>
+  number ? [{ protocol: protocol.toLowerCase(), number, address }] : [];
+
 /** Returns only the ports that the cluster has granted, so that nobody can close the ports of others. */
-export function firewalledPortsOf(object: Pod | Service): readonly PublishedPort[] {
-  const portOf = (number: number | undefined, protocol = "TCP", address?: string): readonly PublishedPort[] =>
-    number ? [{ protocol: protocol.toLowerCase(), number, address }] : [];
+export function firewalledPortsOf(object: Pod | Service): ReturnType<typeof portOf> {
   if (!isFirewalled(object)) return [];
   if (object.spec && "containers" in object.spec)
     return object.spec.containers

@@ -2,10 +2,17 @@
  * Copies a firewall's rules for incoming traffic to the prerouting hook, where they judge new connections to published
  * ports before those are translated (docs/internals/networking.md#published-ports). Pure.
  */
-import { createHash } from "node:crypto";
-import type { PublishedPort } from "#api/kubun/index.ts";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { utf8ToBytes } from "@noble/hashes/utils.js";
 import { type Cidr, formatCidr, formatIp, ipFamilyOf } from "#lib/base/index.ts";
 import { ufwForeignDestinations } from "./plan.ts";
+
+export interface PublishedPort {
+  readonly protocol: string;
+  readonly number: number;
+  /** Defaults to all addresses of the node. */
+  readonly address?: string | undefined;
+}
 
 export interface PublishedPorts {
   /** Pods are exempt. Its IP family selects the rules. */
@@ -29,7 +36,9 @@ export const mirrorPrefix = "kubun-in";
 export const mirrorPriority = -115;
 
 const fingerprintOf = (value: unknown): string =>
-  `${mirrorPrefix} ${createHash("sha256").update(JSON.stringify(value)).digest("hex").slice(0, 16)}`;
+  `${mirrorPrefix} ${sha256(utf8ToBytes(JSON.stringify(value)))
+    .toHex()
+    .slice(0, 16)}`;
 
 export const portsOfFamily = ({ clusterCidr, ports }: PublishedPorts): readonly PublishedPort[] =>
   ports.filter(({ address }) => address === undefined || ipFamilyOf(address) === clusterCidr.family);
@@ -112,7 +121,8 @@ export function mirrorNftables(
   const gates = gatesOf(published);
   const fingerprint = fingerprintOf([copies, gates, bases.map(({ chain }) => chain!.policy)]);
   const entries = bases.flatMap(({ chain: base }, index) => {
-    const [name, verdict] = [`${mirrorPrefix}-${index}`, `${mirrorPrefix}-${index}-verdict`];
+    const name = `${mirrorPrefix}-${index}`;
+    const verdict = `${name}-verdict`;
     const rule = (chain: string, expr: readonly object[]) => ({
       rule: { ...target, chain, expr, comment: fingerprint },
     });

@@ -1,9 +1,8 @@
 /** Keeps the copies of one IP family's firewall rules for published ports up to date. */
-import type { HostFirewall, PublishedPort } from "#api/kubun/index.ts";
 import { type Cidr, cidrOf, type Diagnosis, errorMessage, hostCidr } from "#lib/base/index.ts";
 import { nft, NftBatch, NftSocket } from "#lib/netlink/index.ts";
 import { findBlockingFirewalls, firewallsOf, legacyFirewallOf } from "./host-firewalls.ts";
-import { mirrorPrefix, mirrorPriority, type PortRange, portsOfFamily } from "./input-mirror.ts";
+import { mirrorPrefix, mirrorPriority, type PortRange, portsOfFamily, type PublishedPort } from "./input-mirror.ts";
 import { mirrorTableOf } from "./nftables.ts";
 
 /** Replaces the copy of a firewall that cannot be copied. */
@@ -12,7 +11,8 @@ const rangesMax = 200;
 
 export class PublishedPortFilter {
   /** Undefined unless a firewall denies by default. */
-  firewall: HostFirewall | undefined;
+  firewall:
+    { readonly name: string; readonly command: string; readonly named: readonly (readonly PortRange[])[] } | undefined;
   readonly #clusterCidr: Cidr;
   #settled: string | undefined;
 
@@ -54,7 +54,7 @@ export class PublishedPortFilter {
     this.firewall = opening && {
       name: opening.firewalls,
       command: opening.command,
-      named: named as HostFirewall["named"],
+      named,
     };
     this.#settled = problems.length === 0 ? state : undefined;
     return problems;

@@ -1,5 +1,4 @@
 /** Points an object in a copy of a namespace at the copy's own images, Services, Gateways and networks. Pure. */
-import { isUtf8 } from "node:buffer";
 import { type Draft, type KubeObject, namespaceImagePrefix } from "#api/index.ts";
 import { networkLabelPrefix } from "#api/kubun/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
@@ -47,6 +46,11 @@ function mapStrings(value: unknown, change: (text: string) => string): unknown {
 
 /** Leaves binary data alone. */
 function mapEncodedText(base64: string, change: (text: string) => string): string {
-  const bytes = Buffer.from(base64, "base64");
-  return isUtf8(bytes) ? Buffer.from(change(bytes.toString())).toBase64() : base64;
+  let text: string;
+  try {
+    text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(Uint8Array.fromBase64(base64));
+  } catch {
+    return base64;
+  }
+  return new TextEncoder().encode(change(text)).toBase64();
 }
