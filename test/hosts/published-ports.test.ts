@@ -21,7 +21,7 @@ import { startFirewalld } from "./programs.ts";
 /** Answers with the client's address. */
 const script = `mkdir -p /tmp/cgi-bin; printf '#!/bin/sh\\necho; echo $$REMOTE_ADDR' > /tmp/cgi-bin/who
   chmod +x /tmp/cgi-bin/who; exec httpd -f -p 0.0.0.0:80 -h /tmp`;
-const serviceWith = (ports, more = {}) => ({
+const serviceWith = (ports: string[], more = {}) => ({
   image: busyboxImage,
   command: ["sh", "-c", script],
   healthcheck: { test: "wget -qO- 127.0.0.1/cgi-bin/who" },
@@ -162,7 +162,7 @@ describe.skipIf(cannotRun(skipReason))("a published port", () => {
       async () => (await first.status()).cluster?.nodes.filter(({ ready }) => ready).length === 2,
       waitMs,
     );
-    const places = [];
+    const places: (string | undefined)[] = [];
     for (const VERSION of ["1", "2", "3"]) {
       const printed = await up(first, { web: serviceWith(["8080:80"], { environment: { VERSION } }) });
       places.push(/web publishes port 8080 on (.*)/.exec(printed)?.[1]);

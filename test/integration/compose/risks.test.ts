@@ -150,7 +150,7 @@ test("a port from before the upgrade closes only after a confirmation, and so do
   expect(await project.risks(await project.prepare(services))).toEqual([]);
 
   const node = { name: cluster.leader!.name };
-  const annotate = (text) =>
+  const annotate = (text: string | null) =>
     cluster.client.patch(
       resourceReferences.nodes,
       node,
