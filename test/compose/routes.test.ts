@@ -52,7 +52,7 @@ describe.skipIf(cannotRun(skipReason))("a release", () => {
 
   test.concurrent("an outcome that cannot be recorded is a problem until its cause is fixed", async () => {
     const { validatingAdmissionPolicies: policies, validatingAdmissionPolicyBindings: bindings } = resourceReferences;
-    const rule = { apiGroups: [""], apiVersions: ["v1"], operations: ["UPDATE"], resources: ["configmaps"] };
+    const rule = { apiGroups: [""], apiVersions: ["v1"], operations: ["UPDATE" as const], resources: ["configmaps"] };
     const validations = [{ expression: 'object.metadata.namespace != "frozen"', message: "no edits" }];
     const metadata = { name: "freeze" };
     await cluster.client.create(policies, {
