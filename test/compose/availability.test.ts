@@ -29,6 +29,7 @@ const fileOf = (version: string) => ({
       restart: "always",
       depends_on: ["app"],
       ports: [`${port}:80`],
+      "x-kubun": { all_nodes: true },
       configs: [{ source: "proxy", target: "/etc/nginx/conf.d/default.conf" }],
     },
     app: {

@@ -56,7 +56,7 @@ export const servicesOf = (version: string) => ({
       "traefik.http.middlewares.login.basicauth.users": `ada:{PLAIN}${marker}-login`,
       "traefik.http.middlewares.headers.headers.customrequestheaders.X-Proxy-Auth": "${PROXY_KEY}",
     },
-    "x-kubun": { host: shop.host },
+    "x-kubun": { host: shop.host, all_nodes: true },
   },
   report: { ...base, command: "true", volumes_from: ["web:ro"], "x-kubun": { schedule: "0 0 29 2 *" } },
   tools: { ...base, command: "sleep 3600", profiles: ["ops"], secrets: ["cloud"], environment: ["DEPLOY_TOKEN"] },

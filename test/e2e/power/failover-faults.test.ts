@@ -52,6 +52,7 @@ const composeFile = {
       command: ["sh", "-c", "exec /usr/bin/php[0-9]* -S 0.0.0.0:3000 /index.php"],
       environment: { PHP_CLI_SERVER_WORKERS: "4" },
       ports: [`${port}:3000`],
+      "x-kubun": { all_nodes: true },
       configs: [{ source: "page", target: "/index.php" }],
     },
     worker: {
