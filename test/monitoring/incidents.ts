@@ -18,9 +18,10 @@ const service = (script: string, fields: object = {}) => ({
 });
 
 function projectOf({ isWebBroken = false, isReportBroken = false }) {
-  const response = isWebBroken
-    ? "echo 'KeyError: discount_code' > /proc/1/fd/2; printf 'HTTP/1.0 500 Error\\r\\n\\r\\n'"
-    : "printf 'Content-Type: text/plain\\r\\n\\r\\nok'";
+  // The home page works, or the release would not succeed.
+  const fault =
+    "if set | grep -q QUERY_STRING=.cart; then echo 'KeyError: discount_code' > /proc/1/fd/2; printf 'HTTP/1.0 500 Error\\r\\n\\r\\n'; exit; fi; ";
+  const response = `${isWebBroken ? fault : ""}printf 'Content-Type: text/plain\\r\\n\\r\\nok'`;
   const services = {
     db: service(`echo ready for connections; ${idle}`, { volumes: ["data:/data"], "x-kubun": { node: "m1" } }),
     web: service(
@@ -79,7 +80,7 @@ export async function stageIncidents(servers: Servers) {
     headers: { host: "shop.test" },
     tls: { rejectUnauthorized: false, serverName: "shop.test" },
   };
-  const visit = () => fetch(`https://${servers.address}/`, request).then((response) => response.text());
+  const visit = () => fetch(`https://${servers.address}/?cart`, request).then((response) => response.text());
   await until("the site answers", async () => (await visit()) === "ok");
   using _visitors = setInterval(() => void visit().catch(() => undefined), 500);
 

@@ -164,7 +164,8 @@ export class FailoverUpstream implements Upstream {
     if (isConfigured && !this.#hasChosen) this.#clusterId = id ?? this.#clusterId;
     // If the configured server rejects the credentials, the request itself reports that.
     if (id === this.#clusterId || (id === null && isConfigured)) return response.status < 500;
-    const why = id === null ? `answers ${path} with HTTP ${response.status}` : "now belongs to another cluster";
+    const status = `HTTP ${response.status}${response.status === 401 ? " (Unauthorized)" : ""}`;
+    const why = id === null ? `answers ${path} with ${status}` : "now belongs to another cluster";
     throw new ConnectionError(`${server} ${why}; print a new kubeconfig with "agent kubeconfig" on a server`);
   }
 

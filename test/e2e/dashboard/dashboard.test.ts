@@ -156,6 +156,8 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
       await person.press("Deploy");
     };
     await goTo(page, "compose");
+    // The message about an earlier test's failed deployment stays until it is dismissed.
+    await page.reload();
     await paste("volumes: [./data:/data:ro]");
     await person.sees(/compose.yaml:3: .*no cluster node can access/);
     await paste("volumes: [data:/data]");
