@@ -20,7 +20,7 @@ const service = (script: string, fields: object = {}) => ({
 function projectOf({ isWebBroken = false, isReportBroken = false }) {
   // The home page works, or the release would not succeed.
   const fault =
-    "if set | grep -q QUERY_STRING=.cart; then echo 'KeyError: discount_code' > /proc/1/fd/2; printf 'HTTP/1.0 500 Error\\r\\n\\r\\n'; exit; fi; ";
+    "if set | grep -q ^QUERY_STRING=.cart; then echo 'KeyError: discount_code' > /proc/1/fd/2; printf 'HTTP/1.0 500 Error\\r\\n\\r\\n'; exit; fi; ";
   const response = `${isWebBroken ? fault : ""}printf 'Content-Type: text/plain\\r\\n\\r\\nok'`;
   const services = {
     db: service(`echo ready for connections; ${idle}`, { volumes: ["data:/data"], "x-kubun": { node: "m1" } }),
