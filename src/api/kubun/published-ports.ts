@@ -18,6 +18,8 @@ const hostFirewallSchema = v.object({
 
 const isFirewalled = ({ metadata }: Pod | Service): boolean => metadata.labels?.[firewalledLabel] === "true";
 
+export const isOutsideAddress = (address = ""): boolean => !/^(127\.|::1$)/.test(address);
+
 const portOf = (number: number | undefined, protocol = "TCP", address?: string) =>
   number ? [{ protocol: protocol.toLowerCase(), number, address }] : [];
 
@@ -27,9 +29,7 @@ export function firewalledPortsOf(object: Pod | Service): ReturnType<typeof port
   if (object.spec && "containers" in object.spec)
     return object.spec.containers
       .flatMap(({ ports = [] }) => ports)
-      .flatMap(({ hostPort, protocol, hostIP = "" }) =>
-        /^(127\.|::1$)/.test(hostIP) ? [] : portOf(hostPort, protocol),
-      );
+      .flatMap(({ hostPort, protocol, hostIP }) => (isOutsideAddress(hostIP) ? portOf(hostPort, protocol) : []));
   const { spec: { ports = [] } = {}, status } = object as Service;
   const balanced = (status?.loadBalancer?.ingress ?? []).flatMap(({ ip, ports: granted }) =>
     granted?.length

@@ -12,7 +12,7 @@ import {
   preferReadyAnnotation,
   virtualIpAnnotation,
 } from "#api/index.ts";
-import { firewalledLabel, networkLabelPrefix } from "#api/kubun/index.ts";
+import { firewalledLabel, isOutsideAddress, networkLabelPrefix } from "#api/kubun/index.ts";
 import type { ContainerPort, Protocol, Service, ServiceSpec } from "#api/types/core.v1.ts";
 import type { NetworkPolicy, NetworkPolicySpec } from "#api/types/networking.v1.ts";
 import { expandPortRange } from "../load/short-forms.ts";
@@ -104,8 +104,6 @@ export function portExposureOf(context: ServiceContext): PortExposure {
     isLocal: !isEverywhere && balanced.length + anywhere.length > 0,
   };
 }
-
-export const isOutsideAddress = (address = ""): boolean => !/^(127\.|::1$)/.test(address);
 
 /** A LoadBalancer Service binds all node addresses, and cannot use privileged loopback ports or the NodePort range. */
 const needsHostPort = ({ port, address, isHostMode }: Published): boolean =>

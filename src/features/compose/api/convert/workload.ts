@@ -11,7 +11,7 @@ import {
   nodeAliasesAnnotation,
   pinnedByAnnotation,
 } from "#api/index.ts";
-import { firewalledLabel } from "#api/kubun/index.ts";
+import { firewalledLabel, isOutsideAddress } from "#api/kubun/index.ts";
 import type { DaemonSet, Deployment, DeploymentStrategy } from "#api/types/apps.v1.ts";
 import type { CronJob, Job } from "#api/types/batch.v1.ts";
 import type { Affinity, HostAlias, PodSpec, PodTemplateSpec } from "#api/types/core.v1.ts";
@@ -27,7 +27,7 @@ import {
   type ServiceContext,
   serviceMetadata,
 } from "./context.ts";
-import { dnsAnnotationsOf, isOutsideAddress, networkLabelsOf, type PortExposure } from "./network.ts";
+import { dnsAnnotationsOf, networkLabelsOf, type PortExposure } from "./network.ts";
 import { isProxyLabel } from "./proxy-labels.ts";
 import { visibleLabelsOf } from "./secret-values.ts";
 import { replicasOf } from "./storage.ts";

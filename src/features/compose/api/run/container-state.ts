@@ -59,7 +59,6 @@ function reportedStateOf(pod: Pod, warnings: readonly Event[], nowMs: number): C
   const ended = terminated ?? container?.lastState?.terminated;
   if (ended?.reason === "StartError")
     return { type: "failed", detail: ended.message ?? "the process cannot be started" };
-  const ageMs = nowMs - (parseTime(metadata.creationTimestamp) ?? nowMs);
   if (waiting && /Err|ImagePullBackOff|InvalidImageName/.test(waiting.reason ?? "")) {
     return { type: "failed", detail: waiting.message ?? waiting.reason! };
   }
@@ -71,7 +70,7 @@ function reportedStateOf(pod: Pod, warnings: readonly Event[], nowMs: number): C
   }
   if (status?.phase === "Failed") return { type: "failed", detail: status.message ?? "its node rejected it" };
   const scheduled = findCondition(status?.conditions, "PodScheduled");
-  const isOverdue = ageMs > patienceMs;
+  const isOverdue = nowMs - (parseTime(metadata.creationTimestamp) ?? nowMs) > patienceMs;
   const persistent = scheduled?.reason === "Unschedulable" ? scheduled.message : warningOf("FailedMount");
   const detail = warningOf("FailedCreatePodSandBox") ?? (isOverdue ? persistent : undefined);
   return detail === undefined ? { type: "created" } : { type: "failed", detail };
