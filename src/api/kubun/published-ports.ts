@@ -1,6 +1,8 @@
 /** Published ports that follow the firewall of their host (docs/internals/networking.md#published-ports). Pure. */
 import * as v from "valibot";
+import { selectorFromLabels, selectorMatches } from "../meta/labels.ts";
 import type { Node, Pod, Service } from "../types/core.v1.ts";
+import { blockingFirewallSchema, firewallOpeningOf } from "./host-firewalls.ts";
 
 /** If `true` on a Service or a pod, the host's rules for incoming traffic decide who reaches its ports on a node. */
 export const firewalledLabel = "kubun.dev/behind-host-firewall";
@@ -9,12 +11,13 @@ export const firewalledLabel = "kubun.dev/behind-host-firewall";
 export const hostFirewallAnnotation = "kubun.dev/host-firewall";
 
 const hostFirewallSchema = v.object({
-  name: v.pipe(v.string(), v.regex(/^[\w .-]{1,300}$/)),
-  /** Opens a port, once `{port}` and `{protocol}` are replaced. */
-  command: v.pipe(v.string(), v.regex(/^[\w {}'=/.&-]{1,2000}$/)),
+  family: v.optional(v.picklist(["IPv4", "IPv6"]), "IPv4"),
+  firewalls: v.pipe(v.array(blockingFirewallSchema), v.minLength(1), v.maxLength(32)),
   /** The ranges of ports that each of the firewalls names in a rule that accepts. */
   named: v.array(v.array(v.tuple([v.number(), v.number()]))),
 });
+
+export type HostFirewall = v.InferOutput<typeof hostFirewallSchema>;
 
 const isFirewalled = ({ metadata }: Pod | Service): boolean => metadata.labels?.[firewalledLabel] === "true";
 
@@ -66,21 +69,21 @@ export function findFilteredPorts(of: {
       spec?.externalTrafficPolicy !== "Local" ||
       pods.some(
         ({ metadata }) =>
-          metadata.namespace === namespace &&
-          Object.entries(spec.selector ?? {}).every(([key, value]) => metadata.labels?.[key] === value),
+          metadata.namespace === namespace && selectorMatches(selectorFromLabels(spec.selector), metadata.labels),
       );
     const ports = [...services.filter(answersHere), ...pods].flatMap((object) =>
       firewalledPortsOf(object)
         .filter(
           ({ number }) => !firewall.named.every((each) => each.some(([from, to]) => from <= number && number <= to)),
         )
-        .map(({ number, protocol }) => ({
-          node,
-          firewall: firewall.name,
-          port: `${number}/${protocol}`,
-          owner: `${object.metadata.namespace}/${object.metadata.name}`,
-          command: firewall.command.replaceAll("{port}", `${number}`).replaceAll("{protocol}", protocol),
-        })),
+        .map((port) => {
+          const { firewalls, command } = firewallOpeningOf(firewall.firewalls, {
+            family: firewall.family,
+            ports: [port],
+          });
+          const owner = `${object.metadata.namespace}/${object.metadata.name}`;
+          return { node, firewall: firewalls, port: `${port.number}/${port.protocol}`, owner, command };
+        }),
     );
     return [...new Map(ports.map((each) => [each.port, each])).values()];
   });

@@ -13,6 +13,9 @@ import { allNodes } from "./network.ts";
 import { kubeletSetup } from "./setup.ts";
 
 const checkMs = 2_000;
+/** Without published ports, a check only refreshes the annotation. */
+const idleCheckMs = 30_000;
+const syncMsMax = 60_000;
 
 export const publishedPorts = defineComponent({
   name: "published-ports",
@@ -28,7 +31,8 @@ export const publishedPorts = defineComponent({
       createInformer({ ...selection, resource: resourceReferences.pods, fieldSelector: `spec.nodeName=${name}` }),
     ] as const;
     const filters = cidrsOf(podCidr).map((cidr) => new PublishedPortFilter(cidr));
-    const state = { problems: [] as readonly ComponentProblem[] };
+    const state = { problems: [] as readonly ComponentProblem[], isIdle: false };
+    const startedMs = world.clock.monotonicMs();
     const options = { world, log: world.log, isIntact: () => true, verifyMs: 3_600_000 };
     const publishing = new ApplyLoop({
       ...options,
@@ -46,27 +50,34 @@ export const publishedPorts = defineComponent({
       what: "the firewall rules for published ports",
       async apply() {
         // Until then, the previous run's rules stay in effect.
-        if (!informers.every(({ hasSynced }) => hasSynced)) return;
+        if (!informers.every(({ hasSynced }) => hasSynced)) {
+          if (world.clock.monotonicMs() - startedMs < syncMsMax) return;
+          throw new Error("the API server has not listed the Services and pods");
+        }
         const ports = informers.flatMap((each) => [...each.list()].flatMap(firewalledPortsOf));
+        state.isIdle = ports.length === 0;
         state.problems = (await Promise.all(filters.map((filter) => filter.apply(ports)))).flat();
         publishing.request();
       },
     });
     const cancels = [
-      repeat(world.clock, checkMs, () => applying.request()),
+      repeat(world.clock, checkMs, () => (state.isIdle ? undefined : applying.request())),
+      repeat(world.clock, idleCheckMs, () => applying.request()),
       ...informers.map((each) => each.subscribe(() => applying.request())),
     ];
     for (const informer of informers) {
       informer.start();
       void informer.synced.then(() => applying.request());
     }
-    return startedComponent({ state, applying }, async () => {
+    return startedComponent({ state, applying, publishing }, async () => {
       for (const cancel of cancels) cancel();
       for (const informer of informers) informer.stop();
       void publishing.stop();
       await applying.stop();
     });
   },
-  health: ({ state, applying: { problem } }) =>
-    problem === undefined ? state.problems : { code: "ComponentUnhealthy", detail: problem },
+  health({ state, applying, publishing }) {
+    const detail = applying.problem ?? publishing.problem;
+    return detail === undefined ? state.problems : [...state.problems, { code: "ComponentUnhealthy", detail }];
+  },
 });

@@ -1,5 +1,6 @@
 /** The interface that each kind of host firewall implements. */
 import { createHash } from "node:crypto";
+import type { BlockingFirewall } from "#api/kubun/index.ts";
 import type { IpFamily } from "#lib/base/index.ts";
 import type { PortRange, PublishedPorts } from "./input-mirror.ts";
 import { type AcceptRule, ruleCommentPrefix, type PodTraffic } from "./plan.ts";
@@ -14,21 +15,13 @@ export interface Firewall {
   admit(traffic: PodTraffic): Promise<boolean>;
   /** Undoes everything that `admit` did, even in an earlier process. */
   withdraw(traffic: PodTraffic): Promise<void>;
-  /** Returns the shell command that opens the given host ports, or undefined if this firewall blocks none. */
-  commandToOpen(ports: PortsToOpen): Promise<string | undefined>;
+  /** Returns the parts of this firewall that deny incoming traffic by default. */
+  findBlocking(family: IpFamily): Promise<readonly BlockingFirewall[]>;
   /**
    * Applies the rules for incoming traffic to the ports too. If the firewall denies by default, returns the ports that
    * its rules name.
    */
   mirrorInput(published: PublishedPorts): Promise<readonly PortRange[] | undefined>;
-}
-
-export interface PortsToOpen {
-  readonly family: IpFamily;
-  /** All ports have the same protocol. Both fields may be placeholders. */
-  readonly ports: readonly { readonly protocol: string; readonly number: number | string }[];
-  /** The only address or CIDR that may reach the ports. Defaults to any address. */
-  readonly from?: string;
 }
 
 /** Returns the comment for the jump to kubun's chain. The comment contains a hash of that chain's rules. */

@@ -3,11 +3,12 @@
  * and rich rules block all node ports except kubun's. Only the runtime configuration is changed, because a permanent
  * zone would need a reload, which discards the administrator's runtime changes.
  */
+import type { BlockingFirewall } from "#api/kubun/index.ts";
 import { formatCidr } from "#lib/base/index.ts";
 import { runProgram } from "#lib/base/io.ts";
 import { NftSocket } from "#lib/netlink/index.ts";
 import { findHostProgram } from "#lib/linux/io.ts";
-import { type Firewall, selectByFamily, type PortsToOpen } from "./firewall.ts";
+import { type Firewall, selectByFamily } from "./firewall.ts";
 import type { PortRange, PublishedPorts } from "./input-mirror.ts";
 import { NftTable } from "./nftables.ts";
 import type { PodTraffic } from "./plan.ts";
@@ -56,14 +57,8 @@ export class Firewalld implements Firewall {
     return new NftTable("inet", firewalldTable).mirrorInput(published, { deniesByDefault: true });
   }
 
-  async commandToOpen({ family, ports, from }: PortsToOpen): Promise<string> {
-    const flags = ports.map(({ protocol, number }) =>
-      from === undefined
-        ? `--add-port=${number}/${protocol}`
-        : `--add-rich-rule='rule family=${selectByFamily(family, "ipv4", "ipv6")} source address=${from} port port=${number} protocol=${protocol} accept'`,
-    );
-    const command = `firewall-cmd ${flags.join(" ")}`;
-    return `${command} && ${command} --permanent`;
+  async findBlocking(): Promise<readonly BlockingFirewall[]> {
+    return [{ type: "firewalld" }];
   }
 }
 

@@ -2,9 +2,10 @@
  * Detects the host's firewalls, and keeps one IP family's pod traffic allowed in each
  * (docs/internals/networking.md#host-firewalls).
  */
+import { type BlockingFirewall, type FirewallOpening, firewallOpeningOf, type PortsToOpen } from "#api/kubun/index.ts";
 import { type Diagnosis, errorMessage, type IpFamily, type Logger } from "#lib/base/index.ts";
 import { NftSocket } from "#lib/netlink/index.ts";
-import { type Firewall, type PortsToOpen } from "./firewall.ts";
+import type { Firewall } from "./firewall.ts";
 import { Firewalld, firewalldTable } from "./firewalld.ts";
 import { hasLegacyTable, Iptables } from "./iptables.ts";
 import { NftTable } from "./nftables.ts";
@@ -90,7 +91,7 @@ function withFallback(iptables: Firewall, table: Firewall): Firewall {
     name: iptables.name,
     admit: (traffic) => either((firewall) => firewall.admit(traffic)),
     withdraw: (traffic) => either((firewall) => firewall.withdraw(traffic)),
-    commandToOpen: (ports) => either((firewall) => firewall.commandToOpen(ports)),
+    findBlocking: (family) => either((firewall) => firewall.findBlocking(family)),
     mirrorInput: (published) => either((firewall) => firewall.mirrorInput(published)),
   };
 }
@@ -110,16 +111,12 @@ export const firewallsOf = (family: IpFamily): readonly Firewall[] => [
  * Returns the firewalls that block ports on this host, and the shell command that opens `ports` in those firewalls.
  * Returns undefined if no firewall blocks ports. Changes nothing.
  */
-export async function findBlockingFirewalls(
-  ports: PortsToOpen,
-): Promise<{ readonly firewalls: string; readonly command: string } | undefined> {
-  const all = firewallsOf(ports.family);
+export async function findBlockingFirewalls(ports: PortsToOpen): Promise<FirewallOpening | undefined> {
+  const firewalls = await listBlockingFirewalls(ports.family);
+  return firewalls.length > 0 ? firewallOpeningOf(firewalls, ports) : undefined;
+}
+
+export async function listBlockingFirewalls(family: IpFamily): Promise<BlockingFirewall[]> {
   // A firewall that cannot be read is reported by `admit`.
-  const commands = await Promise.all(all.map((firewall) => firewall.commandToOpen(ports).catch(() => undefined)));
-  const names = all.flatMap(({ name }, index) => {
-    const command = commands[index];
-    return command === undefined ? [] : command.startsWith("ufw ") ? "ufw" : name;
-  });
-  if (names.length === 0) return undefined;
-  return { firewalls: names.join(" and "), command: commands.filter((each) => each !== undefined).join(" && ") };
+  return (await Promise.all(firewallsOf(family).map((each) => each.findBlocking(family).catch(() => [])))).flat();
 }

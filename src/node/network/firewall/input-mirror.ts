@@ -20,7 +20,7 @@ export interface PublishedPorts {
   readonly ports: readonly PublishedPort[];
 }
 
-export type PortRange = readonly [number, number];
+export type PortRange = [from: number, to: number];
 
 export interface InputMirror<Command> {
   /** Empty if the firewall refuses nothing, or no port is published. */

@@ -3,11 +3,11 @@
  * because iptables refuses to list a table that contains rules written by another tool.
  */
 import { existsSync, readFileSync } from "node:fs";
-import { basename } from "node:path";
+import type { BlockingFirewall } from "#api/kubun/index.ts";
 import { formatCidr, type IpFamily } from "#lib/base/index.ts";
 import { runProgram } from "#lib/base/io.ts";
 import { findHostProgram } from "#lib/linux/io.ts";
-import { jumpRuleCommentOf, type Firewall, selectByFamily, type PortsToOpen } from "./firewall.ts";
+import { jumpRuleCommentOf, type Firewall, selectByFamily } from "./firewall.ts";
 import { mirrorIptables, mirrorPrefix, type PortRange, type PublishedPorts } from "./input-mirror.ts";
 import {
   type AcceptRule,
@@ -42,16 +42,12 @@ export class Iptables implements Firewall {
     await this.#repair(traffic, false);
   }
 
-  async commandToOpen({ family, ports, from }: PortsToOpen): Promise<string | undefined> {
-    const program = this.programFor(family)!;
-    const chains = await readChains(program);
+  async findBlocking(family: IpFamily): Promise<readonly BlockingFirewall[]> {
+    const chains = await readChains(this.programFor(family)!);
     const find = (name: string): FirewallChain => chains.get(name) ?? { policy: "accept", rules: [] };
-    if (acceptRuleIndexOf(find("INPUT"), find) === undefined) return undefined;
-    const { protocol } = ports[0]!;
-    const numbers = ports.map(({ number }) => number).join();
-    if ([...chains.keys()].some((name) => /^ufw6?-user-input$/.test(name)))
-      return `ufw allow from ${from ?? "any"} to any port ${numbers} proto ${protocol}`;
-    return `${basename(program)} -I INPUT ${from ? `-s ${from} ` : ""}-p ${protocol} -m multiport --dports ${numbers} -j ACCEPT`;
+    if (acceptRuleIndexOf(find("INPUT"), find) === undefined) return [];
+    const isUfw = chains.keys().some((name) => /^ufw6?-user-input$/.test(name));
+    return [isUfw ? { type: "ufw" } : { type: "iptables", variant: this.#variant }];
   }
 
   async mirrorInput(published: PublishedPorts): Promise<readonly PortRange[] | undefined> {

@@ -2,6 +2,8 @@
  * An nf_tables table written by the administrator. An accept in one table cannot override a drop in another, so kubun
  * adds its chain to that table.
  */
+import * as v from "valibot";
+import { type BlockingFirewall, blockingFirewallSchema } from "#api/kubun/index.ts";
 import type { IpFamily } from "#lib/base/index.ts";
 import { runProgram } from "#lib/base/io.ts";
 import { findHostProgram } from "#lib/linux/io.ts";
@@ -15,7 +17,7 @@ import {
   NftSocket,
   type TableFamily,
 } from "#lib/netlink/index.ts";
-import { jumpRuleCommentOf, type Firewall, selectByFamily, type PortsToOpen } from "./firewall.ts";
+import { jumpRuleCommentOf, type Firewall, selectByFamily } from "./firewall.ts";
 import { mirrorNftables, mirrorPrefix, type NftObject, type PortRange, type PublishedPorts } from "./input-mirror.ts";
 import {
   type AcceptRule,
@@ -51,20 +53,16 @@ export class NftTable implements Firewall {
     this.#repair(traffic, false);
   }
 
-  async commandToOpen({ family, ports, from }: PortsToOpen): Promise<string | undefined> {
+  async findBlocking(): Promise<readonly BlockingFirewall[]> {
     const table = this.#table;
     using socket = new NftSocket(this.#family);
     const find = (name: string) => ({ policy: "accept", rules: socket.rules(table, name) }) as const;
-    const source = from === undefined ? "" : `${familyKeywords[family]} saddr ${from} `;
-    const rule = `${source}${ports[0]!.protocol} dport { ${ports.map(({ number }) => number).join(", ")} } accept`;
-    const commands = socket
+    return socket
       .chains()
       .filter((chain) => chain.table === table && chain.hook === hookNumbers.input)
       .filter(({ name, policy }) => acceptRuleIndexOf({ ...find(name), policy }, find) !== undefined)
-      // These names come from other software and end up in a command for root, so allow only safe characters.
-      .filter(({ name }) => /^[\w.-]+$/.test(table + name))
-      .map(({ name }) => `nft 'insert rule ${familyKeywords[this.#family]} ${table} ${name} ${rule}'`);
-    return commands.join(" && ") || undefined;
+      .map(({ name }) => ({ type: "nftables", family: familyKeywords[this.#family], table, chain: name }) as const)
+      .filter((each) => v.is(blockingFirewallSchema, each));
   }
 
   async mirrorInput(

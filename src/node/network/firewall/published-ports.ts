@@ -1,7 +1,8 @@
 /** Keeps the copies of one IP family's firewall rules for published ports up to date. */
+import type { HostFirewall } from "#api/kubun/index.ts";
 import { type Cidr, cidrOf, type Diagnosis, errorMessage, hostCidr } from "#lib/base/index.ts";
 import { nft, NftBatch, NftSocket } from "#lib/netlink/index.ts";
-import { findBlockingFirewalls, firewallsOf, legacyFirewallOf } from "./host-firewalls.ts";
+import { firewallsOf, legacyFirewallOf, listBlockingFirewalls } from "./host-firewalls.ts";
 import { mirrorPrefix, mirrorPriority, type PortRange, portsOfFamily, type PublishedPort } from "./input-mirror.ts";
 import { mirrorTableOf } from "./nftables.ts";
 
@@ -11,10 +12,11 @@ const rangesMax = 200;
 
 export class PublishedPortFilter {
   /** Undefined unless a firewall denies by default. */
-  firewall:
-    { readonly name: string; readonly command: string; readonly named: readonly (readonly PortRange[])[] } | undefined;
+  firewall: HostFirewall | undefined;
   readonly #clusterCidr: Cidr;
   #settled: string | undefined;
+  /** The ports that the copies cover. Undefined unless a firewall denies by default. */
+  #covered: ReadonlySet<string> | undefined;
 
   constructor(clusterCidr: Cidr) {
     this.#clusterCidr = clusterCidr;
@@ -31,6 +33,9 @@ export class PublishedPortFilter {
     using socket = new NftSocket(family);
     const state = `${socket.generation()} ${unique.join()}`;
     if (state === this.#settled && legacyFirewallOf(family).length === 0) return [];
+    // The Service proxy opens a new port much sooner than another program can copy the rules.
+    const added = ports.filter((_, index) => this.#covered?.has(unique[index]!) === false);
+    if (added.length > 0) this.#close(socket, added);
     const problems: Diagnosis<"HostNetworkConflict">[] = [];
     const named: PortRange[][] = [];
     for (const firewall of firewallsOf(family)) {
@@ -49,13 +54,9 @@ export class PublishedPortFilter {
     }
     this.#close(socket, problems.length > 0 ? ports : []);
     this.#removeOrphans();
-    const placeholder = { protocol: "{protocol}", number: "{port}" };
-    const opening = named.length > 0 ? await findBlockingFirewalls({ family, ports: [placeholder] }) : undefined;
-    this.firewall = opening && {
-      name: opening.firewalls,
-      command: opening.command,
-      named,
-    };
+    const firewalls = named.length > 0 ? await listBlockingFirewalls(family) : [];
+    this.firewall = firewalls.length > 0 ? { family, firewalls, named } : undefined;
+    this.#covered = named.length > 0 && problems.length === 0 ? new Set(unique) : undefined;
     this.#settled = problems.length === 0 ? state : undefined;
     return problems;
   }
