@@ -44,11 +44,12 @@ export function explainBlockedPaths(
 
 /** Reports the paths from before an upgrade that could not be encrypted. */
 export function explainExposedPaths(self: MeshMember, paths: readonly AppliedPath[]): readonly ComponentProblem[] {
-  const exposed = paths.filter(
-    ({ peer, relay, hops: [{ encapsulation }] }) =>
-      !relay && (encapsulation === "vxlan" || encapsulation === "routes") && mustEncryptHop(self, peer),
-  );
-  return exposed.slice(0, problemsMax).map(({ peer }) => ({
+  // A relay reports its own hops.
+  const exposed = paths
+    .filter(({ hops: [{ encapsulation }] }) => encapsulation === "vxlan" || encapsulation === "routes")
+    .map(({ peer, relay = peer }) => relay)
+    .filter((next) => mustEncryptHop(self, next));
+  return [...new Set(exposed)].slice(0, problemsMax).map((peer) => ({
     code: "PodTrafficUnencrypted",
     detail: `The traffic to node ${peer.name} is not encrypted.`,
     remedy: encryptionRemedyOf(self, peer, false),
