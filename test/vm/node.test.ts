@@ -314,8 +314,12 @@ describe.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-apparmor
     await machine.until(`grep kubun-shim /proc/$(${shim})/cgroup; ! agent status -o json | grep ShimScopeMissing`);
   });
 
-  step("after a reboot, the pods run again with their volume", async () => {
+  step("after a reboot, the pods run again with their volume, and a Compose container with its files", async () => {
+    const command = ["sh", "-c", "echo start >>/own; trap exit TERM; sleep 100000 & wait"];
+    const file = JSON.stringify({ services: { own: { image: busyboxImage, command, restart: "always" } } });
+    await machine.sh(`mkdir /root/kept; cd /root/kept; echo '${file}' >compose.yaml; agent compose up --wait`);
     await machine.reboot();
+    await machine.until("cd /root/kept; test $(agent compose exec -T own cat /own | wc -l) = 2");
     expect(await answerOfWeb()).toBe("start\nstart\n");
     expect(await limitsOfWeb()).toBe(limits);
     await expectNoProblems();

@@ -1,5 +1,6 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
+import { RuntimeError } from "#node/runtime/index.ts";
 import { startKubelet } from "./harness.ts";
 import {
   scriptsByContainer,
@@ -469,4 +470,18 @@ test("a pod that got its networks from Multus gets no sandbox while Multus is mi
   expect(await t.runtime.listSandboxes()).toHaveLength(2);
   cni.pluginTypes.push("multus-shim");
   await t.until("lan", isReady);
+});
+
+test("a container whose files are still in use waits for them, without a warning or a back-off", async () => {
+  await using t = await startKubelet();
+  const create = t.runtime.createContainer.bind(t.runtime);
+  let attempts = 0;
+  spyOn(t.runtime, "createContainer").mockImplementation((...args) =>
+    ++attempts <= 5 ? Promise.reject(new RuntimeError("Busy", "still runs")) : create(...args),
+  );
+  await t.restart();
+  await t.createPod("p", {});
+  await t.until("p", isReady);
+  expect(attempts).toBe(6);
+  expect((await t.events("p")).join()).not.toContain("Failed");
 });
