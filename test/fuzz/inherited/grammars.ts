@@ -21,7 +21,7 @@ import { parseSignal } from "#lib/linux/numbers.ts";
 import { parseMountOptions } from "#node/kubelet/storage/mount-options.ts";
 import { parseImageConfig } from "#node/runtime/images/manifest.ts";
 import { parseReference } from "#node/runtime/images/reference.ts";
-import { parseChallenge } from "#node/runtime/images/registry.ts";
+import { parseChallenges } from "#node/runtime/images/registry.ts";
 
 const data = { a: { b: "c" }, list: [{ a: 1 }] };
 
@@ -80,5 +80,5 @@ export const grammars: Readonly<Record<string, readonly [parse: (text: string) =
     parseImageConfig,
     '{"os":"linux","config":{"StopSignal":"TERM"},"rootfs":{"type":"layers","diff_ids":[]}}',
   ],
-  "registry challenge": [parseChallenge, 'Bearer realm="a",service="b"'],
+  "registry challenge": [parseChallenges, 'Bearer realm="a",service="b"'],
 };

@@ -284,7 +284,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     [401, "ImagePullFailed"],
     [403, "ImagePullFailed"],
     [404, "ImagePullFailed"],
-    [429, "ImagePullFailed"],
+    [429, "RegistryUnavailable"],
     [503, "RegistryUnavailable"],
   ])("HTTP status %d is reported as %s", async (status, type) => {
     await using registry = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response(null, { status }) });

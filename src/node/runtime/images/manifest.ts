@@ -27,6 +27,7 @@ export interface Platform {
   readonly os: string;
   /** A Go architecture name, such as `amd64` or `arm64`. */
   readonly architecture: string;
+  readonly variant?: string | undefined;
 }
 
 export const manifestMediaTypes = [
@@ -63,7 +64,11 @@ export function parseManifest(text: string): ParsedManifest {
       const platform = object["platform"] as Record<string, unknown> | undefined;
       return {
         ...parseDescriptor(object),
-        platform: platform && { os: String(platform["os"]), architecture: String(platform["architecture"]) },
+        platform: platform && {
+          os: String(platform["os"]),
+          architecture: String(platform["architecture"]),
+          variant: textOf(platform["variant"]),
+        },
       };
     });
     return { type: "index", manifests };
@@ -76,13 +81,39 @@ export function parseManifest(text: string): ParsedManifest {
   };
 }
 
+/**
+ * What every machine of an architecture runs, best first. A higher variant needs instructions that it may lack.
+ *
+ * @see github.com/containerd/platforms, compare.go
+ */
+const runnablePlatforms = new Map([
+  ["amd64", ["amd64/v1", "386/"]],
+  ["arm64", ["arm64/v8", "arm/v8", "arm/v7", "arm/v6", "arm/v5"]],
+]);
+const defaultVariants = new Map([
+  ["amd64", "v1"],
+  ["arm64", "v8"],
+  ["arm", "v7"],
+]);
+const architectureAliases = new Map([
+  ["x86_64", "amd64"],
+  ["x86-64", "amd64"],
+  ["aarch64", "arm64"],
+  ["i386", "386"],
+]);
+
+function platformKeyOf({ architecture: given, variant = "" }: Platform): string {
+  const architecture = architectureAliases.get(given) ?? given;
+  return `${architecture}/${variant.replace(/^(?=\d)/, "v").replace(/\.0$/, "") || (defaultVariants.get(architecture) ?? "")}`;
+}
+
 /** Returns the manifest for this host. If the index has a single entry without a platform, returns that entry. */
 export function choosePlatform(
   manifests: readonly (Descriptor & { readonly platform: Platform | undefined })[],
   wanted: Platform,
 ): Descriptor | undefined {
-  const fitting = manifests.find(
-    ({ platform }) => platform?.os === wanted.os && platform.architecture === wanted.architecture,
+  const [fitting] = (runnablePlatforms.get(wanted.architecture) ?? [platformKeyOf(wanted)]).flatMap((key) =>
+    manifests.filter(({ platform }) => platform?.os === wanted.os && platformKeyOf(platform) === key),
   );
   const [only] = manifests;
   return fitting ?? (manifests.length === 1 && only?.platform === undefined ? only : undefined);

@@ -3,7 +3,7 @@ import { closeSync, openSync, readSync } from "node:fs";
 import { RuntimeError } from "../types.ts";
 import { readElfDependencies } from "./elf.ts";
 import { formatReference, isLoopback, parseReference } from "./reference.ts";
-import { parseChallenge } from "./registry.ts";
+import { parseChallenges } from "./registry.ts";
 
 const digest = `sha256:${"a".repeat(64)}`;
 
@@ -61,7 +61,7 @@ describe("image references", () => {
 
 test("parses WWW-Authenticate challenges", () => {
   const header = 'Bearer realm="https://auth.example/token",service="reg",scope="repository:a/b:pull,push"';
-  expect(parseChallenge(header)).toEqual({
+  expect(Object.fromEntries(parseChallenges(header)[0]!.parameters)).toEqual({
     realm: "https://auth.example/token",
     service: "reg",
     scope: "repository:a/b:pull,push",
@@ -82,5 +82,9 @@ test("finds the dependencies of a dynamically linked binary", () => {
 });
 
 test("a one-megabyte WWW-Authenticate header does not block the agent", () => {
-  expect(parseChallenge(`Bearer ${"a".repeat(1_000_000)} realm="r"`)).toEqual({ realm: "r" });
+  expect(
+    parseChallenges(`Bearer ${"a".repeat(1_000_000)} realm="r"`)
+      .at(-1)
+      ?.parameters.get("realm"),
+  ).toBe("r");
 });

@@ -1,17 +1,20 @@
 /** Client of the Docker Registry HTTP API v2, for pulls only. */
 import { STATUS_CODES } from "node:http";
+import * as v from "valibot";
 import { isProxied, proxyOptionFor } from "#lib/base/io.ts";
 import { getCACertificates } from "node:tls";
 import {
   type AddressCheck,
   type Clock,
   EgressDeniedError,
+  type HostResolver,
   isIp,
   joinHostPort,
-  type HostResolver,
   permittedAddresses,
   raceTimeout,
+  shortLine,
 } from "#lib/base/index.ts";
+import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import { RuntimeError } from "../types.ts";
 import { type Descriptor, manifestMediaTypes } from "./manifest.ts";
 import { isLoopback } from "./reference.ts";
@@ -34,7 +37,9 @@ export interface RegistryClientOptions {
 }
 
 const tlsErrorCodes = /CERT|TLS|SSL|UNABLE_TO_|WRONG_VERSION_NUMBER|EPROTO/;
-const redirectsMax = 5;
+const redirectsMax = 9;
+const attemptsMax = 5;
+const passingStatuses: ReadonlySet<number> = new Set([408, 429, 500, 503, 504]);
 const documentBytesMax = 8 * 1024 * 1024;
 
 /**
@@ -43,10 +48,18 @@ const documentBytesMax = 8 * 1024 * 1024;
  */
 export class RegistryClient {
   readonly #options: RegistryClientOptions;
-  #authorization: string | undefined;
+  /** By origin, because a registry may redirect to another one. */
+  readonly #authorizations = new Map<string, string>();
 
   constructor(options: RegistryClientOptions) {
     this.#options = options;
+  }
+
+  /** Returns the manifest's digest if a HEAD request reveals it. Docker Hub counts only GET requests as pulls. */
+  async resolve(tagOrDigest: string): Promise<string | undefined> {
+    const accept = manifestMediaTypes.join(", ");
+    const { response } = await this.#request("HEAD", `manifests/${tagOrDigest}`, { accept });
+    return (response.status === 200 && response.headers.get("docker-content-digest")) || undefined;
   }
 
   /** Returns the unchanged bytes, because their digest identifies the manifest. */
@@ -76,29 +89,53 @@ export class RegistryClient {
   }
 
   async #get(path: string, headers: Readonly<Record<string, string>>): Promise<Response> {
+    const { response, url } = await this.#request("GET", path, headers);
+    if (response.status === 200 || response.status === 206) return response;
+    throw errorOf(response.status, url, await this.#reasonOf(response));
+  }
+
+  /** Answers each origin's challenge once, and repeats a request once for each status that may pass. */
+  async #request(method: string, path: string, headers: Readonly<Record<string, string>>) {
     const { url: base, repository, mirrorOf } = this.#options.endpoint;
     const url = new URL(`${base}/${repository}/${path}`);
     if (mirrorOf !== undefined) url.searchParams.set("ns", mirrorOf);
-    const first = await this.#follow(url, headers);
-    if (first.status !== 401) return check(first, url);
-    discardBody(first);
-    this.#authorization = await this.#authorize(first.headers.get("www-authenticate") ?? "");
-    return check(await this.#follow(url, headers), url);
+    const handled = new Set<string>();
+    for (;;) {
+      const { response, origin } = await this.#follow(method, url, headers);
+      const { status } = response;
+      const isOwn = origin === url.origin;
+      const challenges = status === 401 ? parseChallenges(response.headers.get("www-authenticate") ?? "") : [];
+      const challenge =
+        challenges.find(({ scheme }) => scheme === "bearer") ??
+        challenges.find(({ scheme }) => isOwn && scheme === "basic");
+      const isRepeated = handled.has(`${origin} ${status}`) || handled.size + 1 === attemptsMax;
+      if (isRepeated || !(challenge || passingStatuses.has(status))) return { response, url };
+      handled.add(`${origin} ${status}`);
+      discardBody(response);
+      if (challenge) this.#authorizations.set(origin, await this.#authorize(challenge, isOwn));
+    }
   }
 
-  /** Follows redirects manually, to send credentials only to the registry and to reject redirects to plain HTTP. */
-  async #follow(start: URL, given: Readonly<Record<string, string>>): Promise<Response> {
+  /** Follows redirects manually, to send each origin only its own token, and to reject redirects to plain HTTP. */
+  async #follow(method: string, start: URL, given: Readonly<Record<string, string>>) {
     let url = start;
     for (let count = 0; count <= redirectsMax; count++) {
-      const headers: Record<string, string> = { ...given, "accept-encoding": "identity" };
-      if (this.#authorization && url.origin === start.origin) headers["authorization"] = this.#authorization;
-      const response = await this.#fetch(url, { headers });
+      const authorization = this.#authorizations.get(url.origin);
+      const headers = { ...given, "accept-encoding": "identity", ...(authorization && { authorization }) };
+      const response = await this.#fetch(url, { method, headers });
       const location = response.headers.get("location");
-      if (response.status < 300 || response.status >= 400 || !location) return response;
+      if (response.status < 300 || response.status >= 400 || !location) return { response, origin: url.origin };
       discardBody(response);
       url = this.#allowed(new URL(location, url));
     }
     throw failed("too many redirects");
+  }
+
+  /** Returns only the messages of a registry's error, because a tenant chooses the server and reads the result. */
+  async #reasonOf(response: Response): Promise<string> {
+    const bytes = await this.#read(response).catch(() => new Uint8Array());
+    const { errors = [] } = tryDecodeJson(errorBodySchema, new TextDecoder().decode(bytes)) ?? {};
+    return errors.length > 0 ? `: ${shortLine(errors.map(({ message }) => message).join("; "))}` : "";
   }
 
   async #fetch(url: URL, request: RequestInit): Promise<Response> {
@@ -157,17 +194,17 @@ export class RegistryClient {
     throw failure;
   }
 
-  async #authorize(challenge: string): Promise<string> {
-    const { credentials, repository } = this.#options.endpoint;
+  /** The pod's credentials are only for the image's own registry. */
+  async #authorize({ scheme, parameters }: Challenge, isOwn: boolean): Promise<string> {
+    const { repository } = this.#options.endpoint;
+    const credentials = isOwn ? this.#options.endpoint.credentials : undefined;
     const login = credentials && "username" in credentials ? credentials : undefined;
     const basic = login && `Basic ${Buffer.from(`${login.username}:${login.password}`).toString("base64")}`;
-    const scheme = challenge.split(" ", 1)[0]?.toLowerCase();
     if (scheme === "basic") {
       if (!basic) throw denied("no basic auth credentials");
       return basic;
     }
-    if (scheme !== "bearer") throw denied(`unknown authentication scheme ${JSON.stringify(scheme)}`);
-    const { realm = "", service, scope = `repository:${repository}:pull` } = parseChallenge(challenge);
+    const { realm = "", service, scope = `repository:${repository}:pull` } = Object.fromEntries(parameters);
     if (!URL.canParse(realm)) throw denied("the registry did not specify a token server");
     const url = this.#allowed(new URL(realm));
     const wanted = { ...(service ? { service } : {}), scope };
@@ -181,11 +218,11 @@ export class RegistryClient {
 
   async #token(url: URL, request: RequestInit): Promise<string> {
     const response = await this.#fetch(url, request);
-    const bytes = await this.#read(response);
     if (!response.ok)
-      throw (response.status >= 500 ? unavailable : denied)(
-        `failed to fetch token: unexpected status: ${response.status}`,
+      throw (isOutage(response.status) ? unavailable : denied)(
+        `failed to fetch token: unexpected status: ${response.status}${await this.#reasonOf(response)}`,
       );
+    const bytes = await this.#read(response);
     const body = (await new Response(bytes).json().catch(() => null)) as Record<string, unknown> | null;
     const token = body?.["token"] ?? body?.["access_token"];
     if (typeof token !== "string") throw denied("the token server returned no token");
@@ -203,16 +240,18 @@ export class RegistryClient {
   }
 }
 
-function check(response: Response, url: URL): Response {
-  const { status } = response;
-  if (status === 200 || status === 206) return response;
-  discardBody(response);
+const errorBodySchema = v.object({ errors: v.array(v.object({ message: v.string() })) });
+
+/** A rate limit says nothing about who may have the image. */
+const isOutage = (status: number): boolean => status >= 500 || status === 429;
+
+function errorOf(status: number, url: URL, reason: string): RuntimeError {
   const blob = /\/blobs\/([^/]+)$/.exec(url.pathname)?.[1];
-  if (status === 404 && blob) throw failed(`the registry has the manifest, but not its blob ${blob}`);
-  if (status === 404) throw new RuntimeError("ImageNotFound", "not found");
-  if (status === 401 || status === 403) throw denied("authorization failed");
-  throw (status >= 500 ? unavailable : failed)(
-    `unexpected status from GET request to ${url.origin}${url.pathname}: ${status} ${STATUS_CODES[status] ?? ""}`,
+  if (status === 404 && blob) return failed(`the registry has the manifest, but not its blob ${blob}`);
+  if (status === 404) return new RuntimeError("ImageNotFound", "not found");
+  if (status === 401 || status === 403) return denied(`authorization failed${reason}`);
+  return (isOutage(status) ? unavailable : failed)(
+    `unexpected status from GET request to ${url.origin}${url.pathname}: ${status} ${STATUS_CODES[status] ?? ""}${reason}`,
   );
 }
 
@@ -245,9 +284,21 @@ function tlsOptionsOf(tls: HostTls | undefined): Bun.TLSOptions {
   };
 }
 
-export function parseChallenge(challenge: string): Readonly<Record<string, string>> {
-  // Without the word boundary, a long word takes quadratic time.
-  return Object.fromEntries([...challenge.matchAll(/\b(\w+)="([^"]*)"/g)].map(([, key, value]) => [key, value]));
+interface Challenge {
+  /** In lower case, as are the names of the parameters. */
+  readonly scheme: string;
+  readonly parameters: Map<string, string>;
+}
+
+/** Parses `WWW-Authenticate` (RFC 9110 §11.6.1), in which a word without a value begins the next challenge. */
+export function parseChallenges(header: string): readonly Challenge[] {
+  const challenges: Challenge[] = [];
+  for (const [, word, quoted, bare] of header.matchAll(/([\w.-]+)(?:=(?:"((?:[^"\\]|\\.)*)"|([^\s,]*)))?/g)) {
+    const value = quoted?.replaceAll(/\\(.)/g, "$1") ?? bare;
+    if (value === undefined) challenges.push({ scheme: word!.toLowerCase(), parameters: new Map() });
+    else challenges.at(-1)?.parameters.set(word!.toLowerCase(), value);
+  }
+  return challenges;
 }
 
 function describeNetworkError(error: unknown, url: URL): string {

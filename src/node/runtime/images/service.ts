@@ -314,7 +314,10 @@ export class EmbeddedImageService implements EmbeddedImages {
     reference: ImageReference,
     { signal, mustVerify, namespace }: PullOptions,
   ): Promise<string> {
-    const top = await client.manifest(reference.digest ?? reference.tag ?? "latest");
+    const version = reference.digest ?? reference.tag ?? "latest";
+    const present = mustVerify ? undefined : await this.#confirmPresent(client, reference, version);
+    if (present !== undefined) return present;
+    const top = await client.manifest(version);
     const digest = digestOf(top);
     if (reference.digest !== undefined && digest !== reference.digest) throw digestMismatch(reference.digest, digest);
     const fetchVerified = async (wanted: Descriptor, fetch: (digest: string) => Promise<Uint8Array>) => {
@@ -341,6 +344,20 @@ export class EmbeddedImageService implements EmbeddedImages {
       mustVerify,
       signal,
     });
+  }
+
+  /** Returns the ID of the image with this name, if it is intact and the registry still gives it to this client. */
+  async #confirmPresent(
+    client: RegistryClient,
+    reference: ImageReference,
+    version: string,
+  ): Promise<string | undefined> {
+    const name = referenceName(reference);
+    const find = () => this.#store.findByName(reference.digest ? `${name}@${version}` : formatReference(reference));
+    const digest = find() && (await client.resolve(version));
+    const image = find();
+    const isIntact = image?.layers.every((number) => !this.#store.damagedLayers.has(number));
+    return isIntact && image!.repoDigests.includes(`${name}@${digest}`) ? image!.id : undefined;
   }
 
   /** Reports whether only images that namespaces own contain the layer. */
