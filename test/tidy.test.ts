@@ -345,7 +345,7 @@ const filesWithIo: readonly string[] = [
   "features/ingress/acme/dns-update.ts",
   "lib/base/{io,quiet-world}.ts",
   "lib/base/encoding/crc32.ts",
-  "lib/base/net/{proxy-option,reopen-listener}.ts",
+  "lib/base/net/{fetch-outside,proxy-option,reopen-listener}.ts",
   "lib/base/os/{disk-reserve,files,host-memory,mirror,owner,run-program,user-file}.ts",
   "lib/grpc/sockets/**",
   "lib/http/gzip.ts",

@@ -58,6 +58,12 @@ describe("an S3 store", () => {
     expect([await location.sizeOf("a.db"), await location.sizeOf("a")]).toEqual([5, 3]);
   });
 
+  test("that answers everything with a page has not stored the snapshot", async () => {
+    using page = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response("<html>Sign in</html>") });
+    const location = openSnapshotLocation("s3://b/x", { ...keys, endpoint: page.url.origin });
+    await expect(location.put("a.db", source)).rejects.toThrow("has not stored a.db");
+  });
+
   test("reports the cause of a failure", async () => {
     using s3 = serveS3();
     using other = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response("<html>", { status: 502 }) });

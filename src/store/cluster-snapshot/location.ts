@@ -162,6 +162,14 @@ function s3Location(target: string, settings: S3Settings): SnapshotLocation {
       const existingBytes = await sizeOf(name).catch(() => undefined);
       if (existingBytes !== undefined) throw new Error(`${target} has a file ${name} already; try again`);
       await explained(() => client.write(keyOf(name), Bun.file(from)));
+      // A login page also answers with 200. Only a store that refuses to list is taken at its word.
+      const storedBytes = await sizeOf(name).catch((error: Error) =>
+        (error.cause as { code?: string }).code === "AccessDenied" ? Bun.file(from).size : undefined,
+      );
+      if (storedBytes !== Bun.file(from).size)
+        throw new Error(
+          `${target} has not stored ${name}, although it accepted it; check that the endpoint is the S3 API`,
+        );
     },
     async read(name, use) {
       const directory = await mkdtemp(join(tmpdir(), "kubun-backup-"));

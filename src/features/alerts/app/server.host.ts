@@ -9,7 +9,7 @@ import { nodeIdentity } from "#app/common/index.ts";
 import { defineHostComponent, startedComponent } from "#app/components/index.ts";
 import { apiServer, hostExtensions } from "#app/server/index.ts";
 import { joinHostPort } from "#lib/base/index.ts";
-import { proxyOptionFor, removeDurablySync, replaceFileSync } from "#lib/base/io.ts";
+import { fetchOutside, removeDurablySync, replaceFileSync } from "#lib/base/io.ts";
 import { decodeJson, dictionary, opaqueObject } from "#lib/base/schema/index.ts";
 import type { AlertReceiver } from "../api/alert-receiver.ts";
 import type { PostAlert, SentAlerts } from "../controllers/index.ts";
@@ -61,14 +61,11 @@ export const postAlert: PostAlert = async ({ url: text, authorization, clusterIp
   const url = new URL(text);
   const { host, hostname, port, protocol } = url;
   if (clusterIp !== undefined) url.host = joinHostPort(clusterIp, port || (protocol === "https:" ? 443 : 80));
-  const response = await fetch(url, {
+  const response = await fetchOutside(url, {
     ...(body !== "" && { method: "POST", body }),
     headers: { ...headers, ...(authorization && { Authorization: authorization }), ...(clusterIp && { Host: host }) },
-    // Do not follow redirects. A redirect would turn the POST into a GET, and a login page's 200 would look like
-    // success.
-    redirect: "manual",
     signal: AbortSignal.timeout(postMsMax),
-    ...(clusterIp === undefined ? proxyOptionFor(url) : { proxy: false, tls: { serverName: hostname } }),
+    ...(clusterIp !== undefined && { proxy: false, tls: { serverName: hostname } }),
   }).catch(({ name, code }: Error & { readonly code?: unknown }) => {
     // Do not pass on the original error message, which may contain the secret URL.
     const cause = name === "TimeoutError" ? `no answer within ${postMsMax / 1000} s` : String(code ?? name);

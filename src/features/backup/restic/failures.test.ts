@@ -20,6 +20,12 @@ test.each([
     "bad main.go; /disk is Fatal: gone",
   ],
   ["retries", "Save returned error, retrying after 1s: EOF\nSave returned error, retrying after 20s: EOF", "Save EOF"],
+  [
+    "the JSON of restic 0.18",
+    String.raw`{"message_type":"error","error":{"message":"\u003csnapshot\u003e is bad"}}
+{"message_type":"exit_error","code":1,"message":"Fatal: no way\nmain.run\n\t/src/main.go"}`,
+    "<snapshot> is bad; no way",
+  ],
   ["passwords", "Get https://me:secret@host/", "Get https://host/"],
   ["nothing of 500 characters", "x".repeat(500), "x".repeat(500)],
   ["the start of a longer text", `a${"x".repeat(500)}`, `…${"x".repeat(500)}`],

@@ -2,6 +2,8 @@
  * Turns restic failures into actionable errors. Before restic 0.17 every failure exits with 1, so this matches stderr.
  * Pure.
  */
+import * as v from "valibot";
+import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import { mentionsDamage } from "./damage.ts";
 import { type FailureReason, ResticError } from "./types.ts";
 
@@ -20,8 +22,19 @@ const detailLengthMax = 500;
 export const resticFailureReason = (output: string): FailureReason =>
   patterns.find(([, pattern]) => pattern.test(output))?.[0] ?? (mentionsDamage(output) ? "Damaged" : "Other");
 
-/** `output` is restic's stderr. */
-export function resticErrorOf(label: string, output: string): ResticError {
+const messageSchema = v.object({
+  message: v.optional(v.string()),
+  error: v.optional(v.object({ message: v.string() })),
+});
+
+/** With `--json`, restic 0.18 reports its errors as JSON. */
+function textOfLine(line: string): string {
+  const report = line.startsWith("{") ? tryDecodeJson(messageSchema, line) : undefined;
+  return report?.message ?? report?.error?.message ?? line;
+}
+
+export function resticErrorOf(label: string, stderr: string): ResticError {
+  const output = stderr.split("\n").map(textOfLine).join("\n");
   const reason = resticFailureReason(output);
   return new ResticError(reason, `${label} ${explanationOf(reason, output)}`);
 }

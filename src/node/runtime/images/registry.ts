@@ -1,8 +1,7 @@
 /** Client of the Docker Registry HTTP API v2, for pulls only. */
 import { STATUS_CODES } from "node:http";
 import * as v from "valibot";
-import { isProxied, proxyOptionFor } from "#lib/base/io.ts";
-import { getCACertificates } from "node:tls";
+import { hostCaCertificates, isProxied, proxyOptionFor } from "#lib/base/io.ts";
 import {
   type AddressCheck,
   type Clock,
@@ -269,16 +268,10 @@ function denied(detail: string): RuntimeError {
   return failed(`pull access denied, repository does not exist or may require authorization: ${detail}`);
 }
 
-let hostCaCertificates: readonly string[] | undefined;
-
-/**
- * Adds the system CA store, where administrators install their own CAs. By default, Bun trusts only its bundled list.
- */
 function tlsOptionsOf(tls: HostTls | undefined): Bun.TLSOptions {
-  hostCaCertificates ??= [...new Set([...getCACertificates("system"), ...getCACertificates("default")])];
   const { ca, cert, key, skipsVerification = false } = tls ?? {};
   return {
-    ca: [...(ca === undefined ? [] : [ca]), ...hostCaCertificates],
+    ca: [...(ca === undefined ? [] : [ca]), ...hostCaCertificates()],
     ...(cert === undefined || key === undefined ? {} : { cert, key }),
     rejectUnauthorized: !skipsVerification,
   };

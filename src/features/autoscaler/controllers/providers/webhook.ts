@@ -1,6 +1,6 @@
 /** The `webhook` provider, which calls an administrator's server to create and delete machines. */
 import { join } from "node:path";
-import { readUserText } from "#lib/base/io.ts";
+import { fetchOutside, readUserText } from "#lib/base/io.ts";
 import type { PoolMachine } from "../input.ts";
 import type { MachineProvider } from "../provider.ts";
 import { joinArguments, type ProviderSettings } from "./join.ts";
@@ -9,11 +9,9 @@ export function webhookProvider(settings: ProviderSettings): MachineProvider {
   async function post({ pool, machine }: PoolMachine, body: object, signal: AbortSignal): Promise<void> {
     const { url, caBundle, tokenFile } = pool.spec.provider.webhook!;
     const bearer = tokenFile && readUserText(join(settings.directory, tokenFile)).trim();
-    const response = await fetch(url, {
-      // Following a redirect could leak the join token.
+    const response = await fetchOutside(url, {
       method: "POST",
       signal,
-      redirect: "error",
       headers: { "content-type": "application/json", ...(bearer && { authorization: `Bearer ${bearer}` }) },
       body: JSON.stringify({ ...body, pool: pool.metadata.name, name: machine.name }),
       ...(caBundle && { tls: { ca: atob(caBundle) } }),

@@ -1,7 +1,7 @@
 export { annotationsOfIngress, annotationsOfRoute } from "./annotations/read.ts";
 export { annotationSupportMessage } from "./annotations/reader.ts";
 export { nginxPrefix, routeAnnotations, traefikPrefix } from "./annotations/tables.ts";
-export { caDomainsOf, caDomainsRemedy, isInDomains } from "./ca-domains.ts";
+export { caDomainsOf, caDomainsRemedy, isInDomains, privateDomains } from "./ca-domains.ts";
 export {
   type PlannedCondition,
   plannedCondition,

@@ -30,7 +30,15 @@ function startProvider() {
       if (request.headers.get("authorization") !== "Bearer secret" || body.includes("bad")) {
         return new Response("no", { status: 403 });
       }
+      if (body.includes("leftover")) return Response.json({ errors: [{ code: 81058 }] }, { status: 400 });
       calls.push(`${request.method} ${pathname}${search} ${body}`.trim());
+      if (search.includes("TXT"))
+        return Response.json({
+          result: [
+            { id: "r8", content: "other" },
+            { id: "r9", content: '"leftover"' },
+          ],
+        });
       return Response.json({ result: request.method === "GET" ? [{ id: "z1" }] : { id: "r1" } });
     },
   });
@@ -46,6 +54,13 @@ test("the Cloudflare provider creates the DNS-01 record and deletes it by ID", a
     String.raw`POST /zones/z1/dns_records {"type":"TXT","name":"_acme-challenge.a.example.com","content":"\"v\"","ttl":60}`,
     "DELETE /zones/z1/dns_records/r1",
   ]);
+});
+
+test("a record that a crash has left at Cloudflare is adopted, and deleted afterwards", async () => {
+  await using provider = startProvider();
+  const zones = zonesWith({ cloudflare: { url: provider.url, tokenFile: "token" } });
+  await (await publishTxtRecords(world, zones, [recordOf("leftover")]))[Symbol.asyncDispose]();
+  expect(provider.calls.at(-1)).toBe("DELETE /zones/z1/dns_records/r9");
 });
 
 test("if a webhook rejects a record, the earlier ones are deleted and the error contains no secret", async () => {

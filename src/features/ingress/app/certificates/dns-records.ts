@@ -1,7 +1,7 @@
 /** Creates and deletes DNS-01 TXT records (RFC 8555 §8.4) through each zone's provider. */
 import { connect } from "node:net";
 import { errorMessage, sleep, type World } from "#lib/base/index.ts";
-import { proxyOptionFor, runProgram } from "#lib/base/io.ts";
+import { fetchOutside, runProgram } from "#lib/base/io.ts";
 import type { TxtRecord } from "../../acme/index.ts";
 import { encodeTxtUpdate, dnsUpdateErrorOf, lengthPrefixed } from "../../acme/io.ts";
 import type { DnsProvider, DnsZone } from "./acme-dns-file.ts";
@@ -98,11 +98,16 @@ async function addAtCloudflare(
   if (found === undefined)
     throw new Error(`the token cannot see the zone ${zone}; it needs the permissions Zone:Read and DNS:Edit`);
   const records = `/zones/${found.id}/dns_records`;
-  const { id } = await ask<{ readonly id: string }>("POST", records, {
-    type: "TXT",
-    name,
-    content: `"${value}"`,
-    ttl: 60,
+  const record = { type: "TXT", name, content: `"${value}"`, ttl: 60 };
+  // A repeated order has the same value, which a crash may have left there.
+  const { id } = await ask<{ readonly id: string }>("POST", records, record).catch(async (error: unknown) => {
+    const all = ask<readonly { readonly id: string; readonly content: string }[]>(
+      "GET",
+      `${records}?type=TXT&name=${name}`,
+    );
+    return (
+      (await all.catch(() => [])).find(({ content }) => content.replaceAll('"', "") === value) ?? Promise.reject(error)
+    );
   });
   return () => ask("DELETE", `${records}/${id}`);
 }
@@ -116,8 +121,7 @@ async function call(
   request: { readonly method: string; readonly token: string | undefined; readonly body: object | undefined },
 ): Promise<string> {
   const { method, token, body } = request;
-  const response = await fetch(url, {
-    ...proxyOptionFor(url),
+  const response = await fetchOutside(url, {
     method,
     headers: { "content-type": "application/json", ...(token && { authorization: `Bearer ${token}` }) },
     body: body ? JSON.stringify(body) : null,

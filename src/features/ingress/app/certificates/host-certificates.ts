@@ -2,6 +2,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
 import type { Clock, World } from "#lib/base/index.ts";
+import { fetchOutside } from "#lib/base/io.ts";
 import { constrainCa, createCa, createSigningRequest, issueCertificate } from "#lib/pki/index.ts";
 import { type AccountKey, AcmeClient, createAccountKey, thumbprintOf } from "../../acme/index.ts";
 import type {
@@ -13,6 +14,7 @@ import type {
 import type { DnsZone } from "./acme-dns-file.ts";
 import { type IngressPorts, isChallengeServed } from "./challenge-check.ts";
 import { publishTxtRecords, findDnsZone } from "./dns-records.ts";
+import { wildcardOf } from "../../api/routing/index.ts";
 
 const caValidDays = 3_650;
 /** Browsers reject certificates that are valid for more than 398 days. */
@@ -79,7 +81,9 @@ export function hostCertificateIssuer(
     createAccount: async () => JSON.stringify(await createAccountKey()),
     thumbprint: (account) => thumbprintOf(accountOf(account)),
     isAnswered: ({ name, address }, probe) => isChallengeServed(own, name === own.name ? own.address : address, probe),
-    async order(acme, account, hosts, challenge) {
+    async order(acme, account, all, challenge) {
+      // Let's Encrypt refuses a name that a wildcard of the same order covers.
+      const hosts = all.filter((host) => host.startsWith("*") || !all.includes(wildcardOf(host)));
       const client = createAcmeClient(clock, acme, account);
       const { key, request } = await createSigningRequest(hosts);
       return issued(await client.order(hosts, request, challenge), key);
@@ -103,7 +107,7 @@ export function createAcmeClient(
   { email, server, externalAccount }: AcmeSettings,
   account: string,
 ): AcmeClient {
-  const send = (request: Request) => fetch(request, { signal: AbortSignal.timeout(requestMsMax) });
+  const send = (request: Request) => fetchOutside(request, { signal: AbortSignal.timeout(requestMsMax) });
   return new AcmeClient({ directory: server, email, accountKey: accountOf(account), externalAccount, send, clock });
 }
 

@@ -73,16 +73,19 @@ export interface NewCertificate {
   /** The Ingress or Gateway. */
   readonly owner: KubeObject;
   readonly issuer: RecordedIssuer;
+  /** The ACME directory URL. */
+  readonly server?: string | undefined;
   readonly issued: IssuedCertificate;
   readonly nowMs: number;
 }
 
 /** Returns undefined if the Secret was changed concurrently or is managed by a user. */
 export async function writeCertificate(client: Client, given: NewCertificate): Promise<Secret | undefined> {
-  const { certificate, owner, issuer, issued, nowMs } = given;
+  const { certificate, owner, issuer, server, issued, nowMs } = given;
   const { namespace, secret: name, hosts, isImplicit } = certificate;
   const marks = {
     [certificateAnnotations.issuer]: issuer,
+    ...(server && { [certificateAnnotations.server]: server }),
     [certificateAnnotations.hosts]: hosts.join(","),
     [certificateAnnotations.notAfter]: formatTime(issued.notAfterMs),
     [certificateAnnotations.renewAt]: formatTime(renewalTimeMs(issued.notAfterMs, nowMs)),

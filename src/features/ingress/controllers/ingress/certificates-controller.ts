@@ -59,6 +59,8 @@ const askedNodesMax = 100;
  * the DNS entry is too new. Let's Encrypt allows five failures per host and hour.
  */
 const failureMs = [0, 120_000, 480_000, 1_800_000, 3_600_000] as const;
+/** After two days of failures, the delay is a day, because Let's Encrypt pauses a name after 1,152 of them in a row. */
+const patience = { failures: 50, thenMs: 24 * 3_600_000 } as const;
 /** A round is short, so that one namespace's many hosts do not delay another's new one. */
 const signaturesPerRoundMax = 100;
 
@@ -159,7 +161,7 @@ class Certificates {
       secret,
       owner,
       owners,
-      hasAcme: acme !== undefined,
+      acmeServer: acme?.server,
       caDomains: caDomainsOf(this.#routing.classes),
       dnsBlockerOf: (host, namespace) => options.hostCertificates!.dnsBlockerOf(host, namespace),
       nowMs: world.clock.now(),
@@ -210,13 +212,13 @@ class Certificates {
     const nodes = [...this.#nodes.list()].filter(isLoadBalancerNode).slice(0, askedNodesMax).flatMap(askedNode);
     const sign = () => orderCertificate(this.#context, { issuer: by, acme, hosts, challenge, nodes });
     const signer = URL.parse(acme.server)?.host ?? acme.server;
-    return this.#issue(need, { issuer: "acme", signer, remark: ` (${challenge})`, sign });
+    return this.#issue(need, { issuer: "acme", server: acme.server, signer, remark: ` (${challenge})`, sign });
   }
 
   /** A failure, such as an exceeded quota, affects only this certificate. */
   async #issue(
     { certificate, blocker }: RequiredCertificate,
-    { issuer, signer, remark, sign }: Signing,
+    { issuer, server, signer, remark, sign }: Signing,
   ): Promise<void> {
     const { client, recorder, world } = this.#context;
     const owner = this.#ownerOf(certificate);
@@ -227,7 +229,14 @@ class Certificates {
     try {
       if (blocker !== undefined) throw new Error(blocker);
       const issued = await sign();
-      const saved = await writeCertificate(client, { certificate, owner, issuer, issued, nowMs: world.clock.now() });
+      const saved = await writeCertificate(client, {
+        certificate,
+        owner,
+        issuer,
+        server,
+        issued,
+        nowMs: world.clock.now(),
+      });
       failures.delete(key);
       if (saved === undefined) return;
       this.#written.wrote(all, saved.metadata.resourceVersion);
@@ -237,7 +246,7 @@ class Certificates {
       const count = failures.get(key)?.count ?? 0;
       const delayMs =
         issuer === "acme"
-          ? failureMs[Math.min(count, failureMs.length - 1)]!
+          ? (failureMs[count] ?? (count < patience.failures ? failureMs[4] : patience.thenMs))
           : backoffMs({ initialMs: 1_000, maxMs: periodMs }, count, world.random);
       const retryAfterMs = error instanceof AcmeError ? error.retryAfterMs : 0;
       failures.set(key, { count: count + 1, retryAtMs: world.clock.now() + Math.max(delayMs, retryAfterMs) });
@@ -285,6 +294,7 @@ interface Failure {
 
 interface Signing {
   readonly issuer: RecordedIssuer;
+  readonly server?: string;
   /** The signer's name in Events. */
   readonly signer: string;
   readonly remark: string;

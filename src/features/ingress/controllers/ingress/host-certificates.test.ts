@@ -10,6 +10,7 @@ import {
   renewalTimeMs,
 } from "./host-certificates.ts";
 
+const ownCa = "https://ca.example/dir";
 const nowMs = Date.parse("2026-06-01T00:00:00Z");
 const named = (...hosts: string[]): RouteCertificate => ({
   owner: "Ingress n/web",
@@ -40,7 +41,7 @@ function needs(certificates: RouteCertificate[], secret?: ObjectMeta, input: Par
   const all = {
     certificates,
     secret: () => secret,
-    hasAcme: false,
+    acmeServer: undefined,
     caDomains: ["test"],
     owner: () => ingress,
     nowMs,
@@ -56,8 +57,8 @@ function needs(certificates: RouteCertificate[], secret?: ObjectMeta, input: Par
 describe("a certificate is issued", () => {
   test("for a host that has none, through ACME if it is configured", () => {
     expect(needs([implicit("a.test")])).toEqual(["a.test cluster"]);
-    expect(needs([implicit("a.test")], undefined, { hasAcme: true })).toEqual(["a.test acme"]);
-    expect(needs([named("*.a.test")], undefined, { hasAcme: true })).toEqual(["*.a.test acme"]);
+    expect(needs([implicit("a.test")], undefined, { acmeServer: ownCa })).toEqual(["a.test acme"]);
+    expect(needs([named("*.a.test")], undefined, { acmeServer: ownCa })).toEqual(["*.a.test acme"]);
   });
 
   test("again 30 days before it expires, for additional hosts, and when ACME is enabled", () => {
@@ -65,7 +66,7 @@ describe("a certificate is issued", () => {
     expect(needs([implicit("a.test")], secret)).toEqual([]);
     expect(needs([implicit("a.test")], secret, { nowMs: nowMs + 2 * 86_400_000 })).toEqual(["a.test cluster"]);
     expect(needs([named("a.test", "b.test")], secret)).toEqual(["a.test,b.test cluster"]);
-    expect(needs([implicit("a.test")], secret, { hasAcme: true })).toEqual(["a.test acme"]);
+    expect(needs([implicit("a.test")], secret, { acmeServer: ownCa })).toEqual(["a.test acme"]);
   });
 
   test("again after two thirds of a short lifetime, and not immediately", () => {
@@ -73,7 +74,8 @@ describe("a certificate is issued", () => {
     const { annotations: marks } = madeBy("acme", "2026-06-07T00:00:00Z", "a.test");
     const renewAt = new Date(renewalTimeMs(nowMs + 6 * dayMs, nowMs)).toISOString();
     const secret = { annotations: { ...marks, [certificateAnnotations.renewAt]: renewAt } };
-    const after = (days: number) => needs([implicit("a.test")], secret, { hasAcme: true, nowMs: nowMs + days * dayMs });
+    const after = (days: number) =>
+      needs([implicit("a.test")], secret, { acmeServer: ownCa, nowMs: nowMs + days * dayMs });
     expect([after(0), after(3.9), after(4)]).toEqual([[], [], ["a.test acme"]]);
   });
 });
@@ -98,7 +100,7 @@ describe("no certificate is issued", () => {
   });
 
   test("by the cluster CA to replace an ACME wildcard when the leader has no DNS-01 zone for it", () => {
-    const input = { hasAcme: true, dnsBlockerOf: () => "no zone" };
+    const input = { acmeServer: ownCa, dnsBlockerOf: () => "no zone" };
     expect(needs([named("*.a.test")], madeBy("acme", "2026-08-01T00:00:00Z", "*.a.test"), input)).toEqual([]);
     expect(needs([named("*.a.test")], madeBy("acme", "2026-06-02T00:00:00Z", "*.a.test"), input)).toEqual([
       "*.a.test no zone",
@@ -119,4 +121,21 @@ test("an email address enables Let's Encrypt", () => {
     email: "a@b",
     server: letsEncryptDirectoryUrl,
   });
+});
+
+test("a certificate from another ACME server is replaced, but not one whose server is unknown", () => {
+  const secret = madeBy("acme", "2027-01-01T00:00:00Z", "a.test");
+  const from = (server: string) => ({
+    annotations: { ...secret.annotations, [certificateAnnotations.server]: server },
+  });
+  const needsOf = (given: ObjectMeta) => needs([implicit("a.test")], given, { acmeServer: ownCa });
+  expect([secret, from(ownCa), from("https://staging.example/dir")].map(needsOf)).toEqual([[], [], ["a.test acme"]]);
+});
+
+test("a private name never goes to a public CA", () => {
+  const input = { acmeServer: letsEncryptDirectoryUrl };
+  const secret = madeBy("cluster", "2027-01-01T00:00:00Z", "a.test", "a.example");
+  expect(needs([implicit("a.test")], secret, input)).toEqual([]);
+  expect(needs([implicit("a.example")], secret, input)).toEqual(["a.example acme"]);
+  expect(needs([named("a.example", "a.test")], secret, input)[0]).toContain("no public CA signs for a.test");
 });

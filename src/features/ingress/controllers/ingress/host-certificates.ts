@@ -5,6 +5,7 @@ import {
   challengeAnnotation,
   type HostOwners,
   isInDomains,
+  privateDomains,
   type RouteCertificate,
   thumbprintAnnotation,
   wildcardOf,
@@ -116,7 +117,8 @@ export interface HostCertificateInput {
   /** Returns the metadata of the Secret `namespace/name`. */
   readonly secret: (key: string) => ObjectMeta | undefined;
   readonly owners: HostOwners;
-  readonly hasAcme: boolean;
+  /** The directory URL, if ACME is enabled. */
+  readonly acmeServer: string | undefined;
   readonly caDomains: readonly string[];
   readonly dnsBlockerOf: HostCertificateIssuer["dnsBlockerOf"];
   /** Returns the metadata of the Ingress or Gateway. */
@@ -131,6 +133,8 @@ export interface RequiredCertificate {
   readonly blocker?: string | undefined;
 }
 
+/** Any other ACME server may be the user's own, which signs for private names. */
+const publicCaDomains = ["letsencrypt.org", "zerossl.com", "pki.goog", "ssl.com", "actalis.com"];
 const dayMs = 86_400_000;
 const renewBeforeMs = 30 * dayMs;
 /**
@@ -163,7 +167,8 @@ export function challengesFor({
  * Secret be reported as missing, so it must not be created automatically.
  */
 export function requiredCertificates(input: HostCertificateInput): readonly RequiredCertificate[] {
-  const { certificates, hasAcme, owners, dnsBlockerOf } = input;
+  const { certificates, acmeServer, owners, dnsBlockerOf } = input;
+  const isPublicCa = isInDomains(URL.parse(acmeServer ?? "")?.hostname ?? "", publicCaDomains);
   const named = Map.groupBy(
     certificates
       .filter(({ isImplicit }) => !isImplicit)
@@ -181,6 +186,8 @@ export function requiredCertificates(input: HostCertificateInput): readonly Requ
     if (seen.has(key) || hosts.includes("") || (isImplicit && !isOfGateway && hosts.every(isCovered))) return [];
     seen.add(key);
     const wildcards = hosts.filter(isWildcard);
+    const unsignable = hosts.filter((host) => isPublicCa && isInDomains(host, privateDomains));
+    const hasAcme = acmeServer !== undefined && unsignable.length < hosts.length;
     const issuer: Issuer = hasAcme ? "acme" : "cluster";
     if (!isNeeded(certificate, hasAcme ? issuer : clusterIssuerOf(certificate, input.caDomains), input)) return [];
     // If the Secret does not exist yet, the ingress CA issues the first certificate.
@@ -188,7 +195,9 @@ export function requiredCertificates(input: HostCertificateInput): readonly Requ
     const blockers = isOrdered
       ? (wildcards.length > 0 ? hosts : []).map((host) => dnsBlockerOf(host, ownerNamespace))
       : wildcards.map((host) => wildcardBlockerOf(host, ownerNamespace, input));
-    return [{ certificate, issuer, blocker: blockers.find(Boolean) }];
+    const mixed =
+      isOrdered && unsignable[0] && `no public CA signs for ${unsignable[0]}; give it its own entry under tls`;
+    return [{ certificate, issuer, blocker: mixed || blockers.find(Boolean) }];
   });
 }
 
@@ -196,10 +205,11 @@ export function requiredCertificates(input: HostCertificateInput): readonly Requ
 function wildcardBlockerOf(
   host: string,
   namespace: string,
-  { owners, hasAcme, dnsBlockerOf }: HostCertificateInput,
+  { owners, acmeServer, dnsBlockerOf }: HostCertificateInput,
 ): string | undefined {
   const rival = owners.rivalOf(host, namespace) ?? owners.rivalBelow(host, namespace);
-  if (rival === undefined || (hasAcme && dnsBlockerOf(host, namespace) === undefined)) return undefined;
+  if (rival === undefined || (acmeServer !== undefined && dnsBlockerOf(host, namespace) === undefined))
+    return undefined;
   return `it would be valid for ${rival.host} in the namespace ${rival.namespace}; an administrator can allow this with a HostClaim for ${host}`;
 }
 
@@ -221,5 +231,7 @@ function isNeeded(certificate: RouteCertificate, issuer: RecordedIssuer, input: 
   const renewAtMs =
     Date.parse(made[certificateAnnotations.renewAt] ?? "") ||
     Date.parse(made[certificateAnnotations.notAfter] ?? "") - renewBeforeMs;
+  const server = made[certificateAnnotations.server] ?? input.acmeServer;
+  if (issuer === "acme" && server !== input.acmeServer) return true;
   return !isComplete || made[certificateAnnotations.issuer] !== issuer || !(renewAtMs > nowMs);
 }
