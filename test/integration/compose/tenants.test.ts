@@ -184,6 +184,21 @@ test("an administrator's automatic rollback does not revive a tenant's project",
   await admin(`${compose} down`);
 });
 
+test("an administrator's automatic rollback returns to a tenant's release, also after an earlier failure", async () => {
+  const { namespace, compose, write, ed, admin } = await setUp();
+  await write("services: {web: {image: app}}");
+  await ed(`${compose} up --wait`);
+  await write("services: {web: {image: failing, restart: always}}");
+  await admin(`${compose} up --wait`, 1);
+  await write(
+    "services: {web: {image: failing, command: other, restart: always, deploy: {update_config: {failure_action: rollback}}}}",
+  );
+  expect(await admin(`${compose} up --wait`, 1)).toContain("Rolled back");
+  expect(JSON.stringify((await cluster.client.get(deployments, { namespace, name: "web" })).spec)).not.toContain(
+    "failing",
+  );
+});
+
 async function setUpProject() {
   const team = await setUp();
   await team.write("services: {web: {image: app}}");

@@ -4,13 +4,16 @@ import { type ClusterImage, clusterImages, imageNamespaceOf, isReason, type Mani
 import { listOpenRequests } from "#features/releases/api/index.ts";
 
 /**
- * Call this after listing the images. A request stays open until its release refers to its images, so each listed image
+ * Call this after listing the images. Once a request has started, its release refers to its images, so each listed image
  * that it needs shows up in `users` or in `deploymentOf`.
  */
 export async function readImageUsage(client: Client, namespace: string | undefined) {
   const openBefore = await listOpenRequests(client, namespace);
   const users = await readImagesInUse(client, namespace);
-  const open = [...openBefore, ...(await listOpenRequests(client, namespace))];
+  const recorded = new Set(openBefore.filter(({ status }) => status?.hasStarted).map(({ metadata }) => metadata.uid));
+  const open = [...openBefore, ...(await listOpenRequests(client, namespace))].filter(
+    ({ metadata }) => !recorded.has(metadata.uid),
+  );
   return {
     users,
     /** Returns a running deployment that could be about to use the image. */

@@ -227,7 +227,6 @@ export async function planRelease(
     releaseManifestsOf(state.present),
     releaseManifestsOf([...previews, ...remaining, ...configs]),
   );
-  const last = state.history.findLast(({ release }) => isCompletedRelease(release));
   const newClaims = applied.filter((each) => isClaim(each) && !findObject(state.present, each));
   const risks = findRisks(state, declaration, recent);
   const edits = current.flatMap((each) => (findObject(applied, each.manifest) ? each.edits : []));
@@ -241,7 +240,7 @@ export async function planRelease(
     draft: {
       ...declaration,
       changes,
-      replaces: last?.manifests && findEdits(last.manifests, state).length === 0 ? last.release.number : undefined,
+      replaces: runningReleaseOf(state),
       isPartial: declaration.isPartial && edits.length === 0,
       mixed: mixed.length > 0 ? mixed : undefined,
       authors: [
@@ -254,6 +253,17 @@ export async function planRelease(
     declared,
     writeObject,
   };
+}
+
+/** Returns the last release that succeeded, if it still runs unedited, or as later releases that failed have left it. Pure. */
+function runningReleaseOf(state: ApplicationState): number | undefined {
+  const last = state.history.findLast(({ release }) => isCompletedRelease(release));
+  if (!last?.manifests) return undefined;
+  const { number } = last.release;
+  const edits = findEdits(last.manifests, state);
+  const isLeftByFailure =
+    state.history.at(-1)!.release.replaces === number && edits.every(({ action }) => action !== "delete");
+  return edits.length === 0 || isLeftByFailure ? number : undefined;
 }
 
 /** Stores the settings, with the protected routes that are about to be deleted. */

@@ -35,7 +35,7 @@ export const releaseSchema = v.object({
   status: v.picklist(["Deploying", "Succeeded", "Failed", "Canceled", "Applied", "Interrupted"]),
   /** The first line of the error. */
   message: v.optional(v.string()),
-  /** The release that was running, whole and unedited, when this one began. */
+  /** The release that was running when this one began, whole and changed only by releases that failed. */
   replaces: v.optional(v.number()),
   /** For a rollback, the release that it restored. */
   rollbackTo: v.optional(v.number()),
