@@ -4,7 +4,6 @@ export * from "./component-users.ts";
 export * from "./credentials.ts";
 export * from "./dns-policies.ts";
 export * from "./feature-names.ts";
-export * from "./host-firewalls.ts";
 export * from "./third-party-keys.ts";
 export * from "./heartbeats.ts";
 export * from "./metrics-components.ts";

@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import { liveMeta } from "#test/support/live-objects.ts";
+import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import { findFilteredPorts, firewalledLabel, hostFirewallAnnotation } from "./published-ports.ts";
 
 function commandsFor(firewall: object): readonly string[] {
   const annotations = { [hostFirewallAnnotation]: JSON.stringify({ named: [[]], ...firewall }) };
-  const metadata = liveMeta({ name: "web", namespace: "shop", labels: { [firewalledLabel]: "true" } });
+  const metadata = namespacedMeta({ name: "web", namespace: "shop", labels: { [firewalledLabel]: "true" } });
   return findFilteredPorts({
     nodes: [{ metadata: liveMeta({ name: "m1", annotations }), spec: {} }],
     services: [{ metadata, spec: { ports: [{ port: 80, nodePort: 30080 }] } }],

@@ -1,23 +1,14 @@
 /** Published ports that follow the firewall of their host (docs/internals/networking.md#published-ports). Pure. */
 import * as v from "valibot";
+import { firewallOpeningOf, hostFirewallSchema } from "#lib/firewall/index.ts";
 import { selectorFromLabels, selectorMatches } from "../meta/labels.ts";
 import type { Node, Pod, Service } from "../types/core.v1.ts";
-import { blockingFirewallSchema, firewallOpeningOf } from "./host-firewalls.ts";
 
 /** If `true` on a Service or a pod, the host's rules for incoming traffic decide who reaches its ports on a node. */
 export const firewalledLabel = "kubun.dev/behind-host-firewall";
 
 /** Informational annotation of a Node whose firewall denies by default: JSON that matches `hostFirewallSchema`. */
 export const hostFirewallAnnotation = "kubun.dev/host-firewall";
-
-const hostFirewallSchema = v.object({
-  family: v.optional(v.picklist(["IPv4", "IPv6"]), "IPv4"),
-  firewalls: v.pipe(v.array(blockingFirewallSchema), v.minLength(1), v.maxLength(32)),
-  /** The ranges of ports that each of the firewalls names in a rule that accepts. */
-  named: v.array(v.array(v.tuple([v.number(), v.number()]))),
-});
-
-export type HostFirewall = v.InferOutput<typeof hostFirewallSchema>;
 
 const isFirewalled = ({ metadata }: Pod | Service): boolean => metadata.labels?.[firewalledLabel] === "true";
 

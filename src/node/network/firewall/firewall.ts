@@ -1,6 +1,6 @@
 /** The interface that each kind of host firewall implements. */
 import { createHash } from "node:crypto";
-import type { BlockingFirewall } from "#api/kubun/index.ts";
+import type { BlockingFirewall } from "#lib/firewall/index.ts";
 import type { IpFamily } from "#lib/base/index.ts";
 import type { PortRange, PublishedPorts } from "./input-mirror.ts";
 import { type AcceptRule, ruleCommentPrefix, type PodTraffic } from "./plan.ts";

@@ -3,7 +3,7 @@
  * and rich rules block all node ports except kubun's. Only the runtime configuration is changed, because a permanent
  * zone would need a reload, which discards the administrator's runtime changes.
  */
-import type { BlockingFirewall } from "#api/kubun/index.ts";
+import type { BlockingFirewall } from "#lib/firewall/index.ts";
 import { formatCidr } from "#lib/base/index.ts";
 import { runProgram } from "#lib/base/io.ts";
 import { NftSocket } from "#lib/netlink/index.ts";

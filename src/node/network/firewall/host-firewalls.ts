@@ -2,7 +2,12 @@
  * Detects the host's firewalls, and keeps one IP family's pod traffic allowed in each
  * (docs/internals/networking.md#host-firewalls).
  */
-import { type BlockingFirewall, type FirewallOpening, firewallOpeningOf, type PortsToOpen } from "#api/kubun/index.ts";
+import {
+  type BlockingFirewall,
+  type FirewallOpening,
+  firewallOpeningOf,
+  type PortsToOpen,
+} from "#lib/firewall/index.ts";
 import { type Diagnosis, errorMessage, type IpFamily, type Logger } from "#lib/base/index.ts";
 import { NftSocket } from "#lib/netlink/index.ts";
 import type { Firewall } from "./firewall.ts";

@@ -3,7 +3,7 @@
  * because iptables refuses to list a table that contains rules written by another tool.
  */
 import { existsSync, readFileSync } from "node:fs";
-import type { BlockingFirewall } from "#api/kubun/index.ts";
+import type { BlockingFirewall } from "#lib/firewall/index.ts";
 import { formatCidr, type IpFamily } from "#lib/base/index.ts";
 import { runProgram } from "#lib/base/io.ts";
 import { findHostProgram } from "#lib/linux/io.ts";

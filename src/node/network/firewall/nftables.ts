@@ -3,7 +3,7 @@
  * adds its chain to that table.
  */
 import * as v from "valibot";
-import { type BlockingFirewall, blockingFirewallSchema } from "#api/kubun/index.ts";
+import { type BlockingFirewall, blockingFirewallSchema } from "#lib/firewall/index.ts";
 import type { IpFamily } from "#lib/base/index.ts";
 import { runProgram } from "#lib/base/io.ts";
 import { findHostProgram } from "#lib/linux/io.ts";

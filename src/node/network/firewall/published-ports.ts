@@ -1,5 +1,5 @@
 /** Keeps the copies of one IP family's firewall rules for published ports up to date. */
-import type { HostFirewall } from "#api/kubun/index.ts";
+import type { HostFirewall } from "#lib/firewall/index.ts";
 import { type Cidr, cidrOf, type Diagnosis, errorMessage, hostCidr } from "#lib/base/index.ts";
 import { nft, NftBatch, NftSocket } from "#lib/netlink/index.ts";
 import { firewallsOf, legacyFirewallOf, listBlockingFirewalls } from "./host-firewalls.ts";

@@ -1,8 +1,8 @@
 /** Turns paths into kernel configuration: a route for each pod CIDR, and the WireGuard peers. Pure. */
-import { ipFamilyOf, hostCidr, type IpFamily } from "#lib/base/index.ts";
+import { isPrivateIp, ipFamilyOf, hostCidr, type IpFamily } from "#lib/base/index.ts";
 import { overlayPort } from "../overlay-port.ts";
 import type { PeerRoute, Encapsulation } from "../types.ts";
-import { type Endpoint, isPrivateIp, type MeshMember, inSameSite } from "./member.ts";
+import { type Endpoint, type MeshMember, inSameSite } from "./member.ts";
 import { type MeshPath, type PathPlanInput, inSameSegment } from "./plan.ts";
 import { memberAddressOf } from "./targets.ts";
 

@@ -3,7 +3,6 @@
  * from the same data.
  */
 import * as v from "valibot";
-import { cidrContainsIpString, cidrsOf } from "#lib/base/index.ts";
 import { dictionary, type Infer } from "#lib/base/schema/index.ts";
 
 const networkModes = ["auto", "routes", "vxlan", "wireguard"] as const;
@@ -86,12 +85,6 @@ export function parseNetworkRecord(text: string): NetworkRecord | undefined {
   const { success, output } = v.safeParse(v.pipe(v.string(), v.parseJson(), networkRecordSchema), text);
   return success ? output : undefined;
 }
-
-/** RFC 1918, RFC 6598 and RFC 4193. */
-const privateRanges = cidrsOf("10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,fc00::/7");
-
-export const isPrivateIp = (address: string): boolean =>
-  privateRanges.some((range) => cidrContainsIpString(range, address));
 
 /** A node that has not measured its paths to the servers has no site labels, and is assumed not to be behind NAT. */
 export const inSameSite = (a: MeshMember, b: MeshMember): boolean =>

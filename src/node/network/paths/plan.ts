@@ -5,9 +5,9 @@
  * A hop counts as open as long as either end reports it as open. A node whose agent is down cannot reconfigure itself,
  * so that node's last report keeps the other end from switching to a different path on its own.
  */
-import { getKey } from "#lib/base/index.ts";
+import { isPrivateIp, getKey } from "#lib/base/index.ts";
 import type { Encapsulation } from "../types.ts";
-import { inSameSite, isPrivateIp, type MeshMember } from "./member.ts";
+import { inSameSite, type MeshMember } from "./member.ts";
 
 /** A direct connection between two nodes. */
 export interface Hop {

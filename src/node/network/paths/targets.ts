@@ -2,9 +2,9 @@
  * Decides which nodes probe each other, and at which addresses. The choice is symmetric, because either end may be
  * behind NAT. Pure.
  */
-import { cidrOf, ipFamilyOf, formatIp, getKey, type IpFamily } from "#lib/base/index.ts";
+import { isPrivateIp, cidrOf, ipFamilyOf, formatIp, getKey, type IpFamily } from "#lib/base/index.ts";
 import { overlayPort, routeProbePort } from "../overlay-port.ts";
-import { type Endpoint, inSameSite, isPrivateIp, type MeshMember } from "./member.ts";
+import { type Endpoint, inSameSite, type MeshMember } from "./member.ts";
 import { allowsCleartext, allowsDirectRoutes, type MeshPath, mustEncryptHop, type PathPlanInput } from "./plan.ts";
 
 /** What a probe travels over: the tunnel port, or a plain route of one IP family. */

@@ -13,6 +13,15 @@ export const blockingFirewallSchema = v.variant("type", [
 
 export type BlockingFirewall = v.InferOutput<typeof blockingFirewallSchema>;
 
+export const hostFirewallSchema = v.object({
+  family: v.optional(v.picklist(["IPv4", "IPv6"]), "IPv4"),
+  firewalls: v.pipe(v.array(blockingFirewallSchema), v.minLength(1), v.maxLength(32)),
+  /** The ranges of ports that each of the firewalls names in a rule that accepts. */
+  named: v.array(v.array(v.tuple([v.number(), v.number()]))),
+});
+
+export type HostFirewall = v.InferOutput<typeof hostFirewallSchema>;
+
 export interface PortsToOpen {
   readonly family: IpFamily;
   /** All ports have the same protocol. */
