@@ -533,6 +533,9 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
     ],
   },
   ImageNotPulled: { pods: [pod("a", waiting("ImagePullBackOff"))] },
+  ImagePullRateLimited: {
+    pods: [pod("a", { state: { waiting: { reason: "ErrImagePull", message: "status: 429 Too Many Requests" } } })],
+  },
   ContainerConfigInvalid: { pods: [pod("a", waiting("CreateContainerConfigError"))] },
   StorageClassMissing: { persistentVolumeClaims: [claim("Pending", { storageClassName: "x" })], storageClasses: [] },
   NoMatchingVolume: { persistentVolumeClaims: [claim("Pending", { storageClassName: "" })] },

@@ -73,3 +73,16 @@ test("extracted files are neither setuid nor writable by others", async () => {
   const { destination } = await receive(() => [file("./logs/deep/program", 0o6777)]);
   expect(statSync(join(destination, "deep/program")).mode & 0o7722).toBe(0o700);
 });
+
+test("keeps names that are not UTF-8 apart", async () => {
+  const source = mkdtempSync(join(root, "source-"));
+  const destination = mkdtempSync(join(root, "destination-"));
+  const names = ["caf\xe8", "caf\xe9"];
+  for (const name of names) writeFileSync(Buffer.from(`${source}/${name}`, "latin1"), "");
+  await extractCopyArchive(Bun.spawn(["tar", "-cC", source, "."]).stdout, {
+    name: ".",
+    destination,
+    warn: expect.unreachable,
+  });
+  expect(readdirSync(destination, "latin1").sort()).toEqual(names);
+});

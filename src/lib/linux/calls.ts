@@ -275,17 +275,25 @@ export function exchangePaths(first: string, second: string): void {
   arena.release();
 }
 
-export function makeDeviceNode(path: string, mode: number, device = 0): void {
+export function makeDeviceNode(path: string | Buffer, mode: number, device = 0): void {
   const arena = new Arena();
-  systemCall("mknodat", `mknod ${path}`, AT_FDCWD, arena.string(path), mode, device);
+  systemCall("mknodat", `mknod ${String(path)}`, AT_FDCWD, arena.string(path), mode, device);
   arena.release();
 }
 
 /** Does not follow a final symbolic link. */
-export function setExtendedAttribute(path: string, name: string, value: Uint8Array): void {
+export function setExtendedAttribute(path: string | Buffer, name: string, value: Uint8Array): void {
   const arena = new Arena();
   const bytes = arena.bytes(value);
-  systemCall("lsetxattr", `set ${name} of ${path}`, arena.string(path), arena.string(name), bytes, value.byteLength, 0);
+  systemCall(
+    "lsetxattr",
+    `set ${name} of ${String(path)}`,
+    arena.string(path),
+    arena.string(name),
+    bytes,
+    value.byteLength,
+    0,
+  );
   arena.release();
 }
 
@@ -301,7 +309,7 @@ export function listExtendedAttributes(path: string): readonly string[] {
   return length <= 0 ? [] : new TextDecoder().decode(buffer.subarray(0, length - 1)).split("\0");
 }
 
-export function getExtendedAttribute(path: string, name: string): Uint8Array | undefined {
+export function getExtendedAttribute(path: string | Buffer, name: string): Uint8Array | undefined {
   const arena = new Arena();
   const buffer = (attributeBuffer ??= new Uint8Array(65_536));
   const length = trySystemCall(

@@ -57,8 +57,8 @@ export function trySystemCall(call: SystemCall, ...args: (number | bigint)[]): n
 export class Arena {
   readonly #kept: ArrayBufferView[] = [];
 
-  string(text: string): bigint {
-    return this.bytes(Buffer.from(`${text}\0`));
+  string(text: string | Buffer): bigint {
+    return this.bytes(typeof text === "string" ? Buffer.from(`${text}\0`) : Buffer.concat([text], text.length + 1));
   }
 
   bytes(view: Uint8Array | Uint16Array | Int32Array | BigInt64Array): bigint {

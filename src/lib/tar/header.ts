@@ -58,12 +58,18 @@ const types = lookupTable<EntryType>({
   S: "gnuSparse",
 });
 
+/** `latin1` keeps every byte of a name that is not UTF-8. */
+export type NameEncoding = "utf8" | "latin1";
+
 /** Returns undefined for a block of zeros. Throws RangeError when the checksum is wrong. */
-export function parseHeader(block: Uint8Array): TarHeader | undefined {
+export function parseHeader(block: Uint8Array, encoding?: NameEncoding): TarHeader | undefined {
   if (block.every((byte) => byte === 0)) return undefined;
-  const text = (start: number, length: number) => cString(block.subarray(start, start + length));
+  const text = (start: number, length: number) => cString(block.subarray(start, start + length), encoding);
   const number = (start: number, length: number) => parseTarNumber(block.subarray(start, start + length));
-  if (number(148, 8) !== checksum(block)) throw new RangeError("tar: wrong header checksum");
+  // Some old programs sum signed bytes.
+  const sum = number(148, 8);
+  if (sum !== checksum(block) && sum !== checksum(new Int8Array(block)))
+    throw new RangeError("tar: wrong header checksum");
   const isUstar = text(257, 5) === "ustar";
   const prefix = isUstar && block[345] !== 0 && text(257, 8) !== "ustar  " ? `${text(345, 155)}/` : "";
   const flag = String.fromCharCode(block[156]!);
@@ -90,15 +96,21 @@ export function paddedSize(size: number): number {
 /** Parses pax records of the form `<length> <key>=<value>\n`. Values may contain any bytes. */
 export function parsePax(content: Uint8Array): ReadonlyMap<string, Uint8Array> {
   const records = new Map<string, Uint8Array>();
+  // The sparse format 0.0 repeats two keys, whose values make up the map of the format 0.1.
+  const sparseMap: string[] = [];
   for (let offset = 0; offset < content.byteLength;) {
     const space = content.indexOf(0x20, offset);
     const length = space < 0 ? 0 : Number(decode(content.subarray(offset, space)));
     if (!(length > 0) || offset + length > content.byteLength) throw new RangeError("tar: damaged pax record");
     const record = content.subarray(space + 1, offset + length - 1);
     const equals = record.indexOf(0x3d);
-    records.set(decode(record.subarray(0, equals)), record.slice(equals + 1));
+    const key = decode(record.subarray(0, equals));
+    if (key === "GNU.sparse.offset" || key === "GNU.sparse.numbytes")
+      sparseMap.push(decode(record.subarray(equals + 1)));
+    else records.set(key, record.slice(equals + 1));
     offset += length;
   }
+  if (sparseMap.length > 0) records.set("GNU.sparse.map", Buffer.from(sparseMap.join()));
   return records;
 }
 
@@ -108,11 +120,11 @@ export interface TarExtensions {
   readonly gnuLink: string | undefined;
 }
 
-export function applyExtensions(header: TarHeader, extensions: TarExtensions): TarEntry {
+export function applyExtensions(header: TarHeader, extensions: TarExtensions, encoding?: NameEncoding): TarEntry {
   const { pax } = extensions;
   const text = (key: string) => {
     const value = pax.get(key);
-    return value && decode(value);
+    return value?.length ? decode(value, encoding) : undefined;
   };
   const number = (key: string, otherwise: number) => {
     const value = text(key);
@@ -143,13 +155,13 @@ export function applyExtensions(header: TarHeader, extensions: TarExtensions): T
   };
 }
 
-export function cString(bytes: Uint8Array): string {
+export function cString(bytes: Uint8Array, encoding?: NameEncoding): string {
   const end = bytes.indexOf(0);
-  return decode(end < 0 ? bytes : bytes.subarray(0, end));
+  return decode(end < 0 ? bytes : bytes.subarray(0, end), encoding);
 }
 
-function decode(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("utf8");
+function decode(bytes: Uint8Array, encoding: NameEncoding = "utf8"): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString(encoding);
 }
 
 /** Parses octal, or GNU's base 256 for numbers that are too large. */
@@ -165,7 +177,7 @@ export function parseTarNumber(bytes: Uint8Array): number {
   return text === "" ? 0 : Number.parseInt(text, 8);
 }
 
-function checksum(block: Uint8Array): number {
+function checksum(block: Uint8Array | Int8Array): number {
   let sum = 0;
   for (let index = 0; index < blockBytes; index++) sum += index >= 148 && index < 156 ? 0x20 : block[index]!;
   return sum;

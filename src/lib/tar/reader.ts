@@ -4,12 +4,13 @@ import {
   blockBytes,
   cString,
   type EntryType,
+  type NameEncoding,
   paddedSize,
   parseHeader,
   parsePax,
   type TarEntry,
 } from "./header.ts";
-import { readGnuSparseMap, readPaxSparseMap, type SparseMap } from "./sparse.ts";
+import { parseOldPaxSparseMap, readGnuSparseMap, readPaxSparseMap, type SparseMap } from "./sparse.ts";
 
 export interface TarEntryWithContent {
   readonly entry: TarEntry;
@@ -21,13 +22,18 @@ export interface TarEntryWithContent {
 
 const extensionBytesMax = 1024 * 1024;
 
-/**
- * Yields the entries, reading `source` to its end. Throws RangeError for a corrupt archive. Image layers may lack the
- * end-of-archive marker, so an archive that was cut between two entries is rejected only with `requiresEndMarker`.
- */
+export interface ReadTarOptions {
+  /** Rejects an archive that was cut between two entries. */
+  readonly requiresEndMarker?: boolean;
+  /** Stops at the first end marker and ignores global pax records, as container runtimes do. */
+  readonly isLayer?: boolean;
+  readonly encoding?: NameEncoding;
+}
+
+/** Yields the entries, reading `source` to its end unless it is a layer. Throws RangeError for a corrupt archive. */
 export async function* readTar(
   source: AsyncIterable<Uint8Array>,
-  { requiresEndMarker = false } = {},
+  { requiresEndMarker, isLayer, encoding }: ReadTarOptions = {},
 ): AsyncIterable<TarEntryWithContent> {
   let isAtEndMarker = false;
   const reader = new ByteReader(source);
@@ -39,7 +45,8 @@ export async function* readTar(
     const block = await reader.take(blockBytes);
     if (!block && requiresEndMarker && !isAtEndMarker) throw new RangeError("tar: unexpected end");
     if (!block) break;
-    const header = parseHeader(block);
+    const header = parseHeader(block, encoding);
+    if (!header && isAtEndMarker && isLayer) break;
     isAtEndMarker = header === undefined;
     if (!header) continue;
     if (isExtension(header.type)) {
@@ -47,12 +54,12 @@ export async function* readTar(
       const content = await reader.need(paddedSize(header.size));
       const record = content.slice(0, header.size);
       if (header.type === "pax") pax = new Map([...pax, ...parsePax(record)]);
-      else if (header.type === "paxGlobal") paxGlobal = parsePax(record);
-      else if (header.type === "gnuName") gnuName = cString(record);
-      else gnuLink = cString(record);
+      else if (header.type === "paxGlobal") paxGlobal = isLayer ? paxGlobal : parsePax(record);
+      else if (header.type === "gnuName") gnuName = cString(record, encoding);
+      else gnuLink = cString(record, encoding);
       continue;
     }
-    const described = applyExtensions(header, { pax: new Map([...paxGlobal, ...pax]), gnuName, gnuLink });
+    const described = applyExtensions(header, { pax: new Map([...paxGlobal, ...pax]), gnuName, gnuLink }, encoding);
     const { entry, sparse } = await readSparseMap(reader, described, { block, pax });
     pax = new Map();
     gnuName = gnuLink = undefined;
@@ -79,8 +86,8 @@ async function readSparseMap(
   const next = () => reader.need(blockBytes);
   if (entry.type === "gnuSparse")
     return { entry: { ...entry, type: "file" }, sparse: await readGnuSparseMap(block, next) };
-  if (pax.has("GNU.sparse.size"))
-    throw new RangeError("tar: sparse files of the formats 0.0 and 0.1 are not supported");
+  const oldSize = pax.get("GNU.sparse.size");
+  if (oldSize) return { entry, sparse: parseOldPaxSparseMap(oldSize, pax.get("GNU.sparse.map")) };
   const realSize = pax.get("GNU.sparse.realsize");
   if (realSize === undefined) return { entry };
   let { size } = entry;

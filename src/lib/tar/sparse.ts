@@ -36,6 +36,10 @@ export async function readPaxSparseMap(realSize: Uint8Array, next: NextBlock): P
   return mapOf(Number(cString(realSize)), numbers.slice(1));
 }
 
+/** Parses a map in pax format 0.1, which is a record of numbers with commas. */
+export const parseOldPaxSparseMap = (size: Uint8Array, map: Uint8Array | undefined): SparseMap =>
+  mapOf(Number(cString(size)), map?.length ? cString(map).split(",").map(Number) : []);
+
 function mapOf(size: number, numbers: readonly number[]): SparseMap {
   const isValid = [size, ...numbers].every((each) => Number.isSafeInteger(each) && each >= 0);
   if (!isValid || numbers.length % 2 !== 0 || numbers.length > numbersMax)

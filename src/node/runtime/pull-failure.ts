@@ -1,3 +1,4 @@
+import { isRegistryRateLimit } from "#lib/base/index.ts";
 import type { RuntimeErrorType } from "./types.ts";
 
 /** Go's network errors, and HTTP server errors. Each has a space, so no image name can match. */
@@ -7,4 +8,4 @@ const refusals = /access denied|(denied|unauthorized): |: not found|manifest unk
 
 /** Classifies a pull error of Docker or a CRI runtime. These daemons report the cause only as text. */
 export const pullFailureTypeOf = (text: string): RuntimeErrorType =>
-  outages.test(text) && !refusals.test(text) ? "RegistryUnavailable" : "ImagePullFailed";
+  isRegistryRateLimit(text) || (outages.test(text) && !refusals.test(text)) ? "RegistryUnavailable" : "ImagePullFailed";

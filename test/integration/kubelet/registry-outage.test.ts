@@ -52,3 +52,18 @@ test("a container whose image pull was denied does not restart, even during a la
   t.registry.error = outage;
   await t.untilPullFails("web", outage);
 });
+
+test.each([
+  "unexpected status from HEAD request to https://registry.example/v2: 429 Too Many Requests",
+  "toomanyrequests: limit",
+])(
+  "under a rate limit, a new pod starts from the image that the registry has given to the same credentials: %s",
+  async (error) => {
+    await using t = await start();
+    t.registry.error = error;
+    await t.createPod("other", spec);
+    expect(containerStatusByName(await t.until("other", isReady), "app")!.imageID).toBe(t.first.imageID);
+    await t.createPod("next", { containers: [container("app", { image: "registry.example/next" })] });
+    await t.untilPullFails("next", error);
+  },
+);

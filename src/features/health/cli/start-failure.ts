@@ -4,6 +4,7 @@ import type { healthProblemDefinitions } from "../problems/index.ts";
 
 const startFailures: ReadonlySet<string> = new Set<keyof typeof healthProblemDefinitions>([
   "ImageNotPulled",
+  "ImagePullRateLimited",
   "ContainerConfigInvalid",
   "ContainerNotStarted",
   "ContainerNotCreated",

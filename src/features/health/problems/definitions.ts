@@ -298,6 +298,11 @@ export const healthProblemDefinitions = {
     remedy:
       'Check its name and tag, and that the node can reach the registry. Load a local image with "docker save IMAGE | agent image load -". A private registry needs imagePullSecrets.',
   },
+  ImagePullRateLimited: {
+    severity: "critical",
+    what: "The registry of the image {image} has limited this site's pulls.",
+    remedy: "Wait until the limit resets, or add imagePullSecrets for an account with a higher limit.",
+  },
   ContainerConfigInvalid: {
     severity: "critical",
     what: "Container {container} cannot be configured.",

@@ -206,6 +206,10 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
     remedy:
       '이름과 태그, 그리고 노드가 레지스트리에 접속할 수 있는지 확인하세요. 직접 만든 이미지는 "docker save IMAGE | agent image load -"로 올리세요. 비공개 레지스트리에는 imagePullSecrets가 필요합니다.',
   },
+  ImagePullRateLimited: {
+    what: "{image} 이미지의 레지스트리가 이 사이트의 가져오기 횟수를 제한했습니다.",
+    remedy: "제한이 풀릴 때까지 기다리거나, 한도가 더 높은 계정의 imagePullSecrets를 추가하세요.",
+  },
   ContainerConfigInvalid: {
     what: "{container} 컨테이너를 구성할 수 없습니다.",
     remedy: "파드 템플릿에서 메시지에 나온 부분을 고치세요.",

@@ -251,7 +251,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     const add = async (containerPath: string, hostPath: string, write: (hostPath: string) => Promise<void>) => {
       if (own.some((each) => each.containerPath === containerPath)) return;
       await write(hostPath);
-      mounts.push({ hostPath, containerPath, readOnly: false, propagation: "private" });
+      mounts.push({ hostPath, containerPath, readOnly: false, propagation: "private", isManaged: true });
     };
     await add("/etc/hosts", generatedPathsOf(directory).hosts, (path) => writeHosts(pod, input, path));
     const messageFile = terminationMessageFile(directory, container.name, attempt);

@@ -5,7 +5,14 @@
  */
 import { imageNamespaceOf, mayUseLoopback, namespaceImagePrefix, parseTime } from "#api/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
-import { errorMessage, formatDuration, isDiskGuardRefusal, SharedCalls, type World } from "#lib/base/index.ts";
+import {
+  errorMessage,
+  formatDuration,
+  isDiskGuardRefusal,
+  isRegistryRateLimit,
+  SharedCalls,
+  type World,
+} from "#lib/base/index.ts";
 import { type ImageService, type ImageStatus, type Runtime, RuntimeError } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
@@ -200,7 +207,7 @@ export function createImageManager(options: {
       }
       // An outage does not undo an earlier refusal.
       const wasRefused = !isOutage(error) || backoffs.get(key)?.wasRefused === true;
-      const previous = wasRefused ? undefined : await previousImageOf(request);
+      const previous = wasRefused ? undefined : await previousImageOf(request, isRegistryRateLimit(text));
       if (previous) {
         const message = `Restarting from the local image ${previous.id}, because the registry is unreachable: ${text}`;
         events.container(pod, container, "Warning", "RegistryUnavailable", message);
@@ -228,10 +235,11 @@ export function createImageManager(options: {
   }
 
   /** @see docs/internals/runtime.md#restarting-without-a-registry */
-  async function previousImageOf(request: ImageRequest): Promise<ImageStatus | undefined> {
-    const { previousImageId } = request;
-    if (!previousImageId) return undefined;
+  async function previousImageOf(request: ImageRequest, isRateLimited: boolean): Promise<ImageStatus | undefined> {
     const tagged = await runtime.images.status(request.container.image!);
+    const isPulled = isRateLimited && tagged !== undefined && tagged.repoDigests.length > 0;
+    const previousImageId = request.previousImageId ?? (isPulled ? tagged.id : undefined);
+    if (!previousImageId) return undefined;
     const isSame = tagged && [tagged.id, ...tagged.repoDigests].includes(previousImageId);
     const image = isSame ? tagged : await runtime.images.status(previousImageId);
     return image && (await privateImages.mayUse(image.id, secretUidsOf(request))) ? image : undefined;

@@ -51,7 +51,7 @@ export class LayeredRootfs {
     for (const layer of this.#layers) {
       if (lookups && lookups.count > lookupsMax) throw tooManyLookups();
       const found = findInLayer(layer, parts, lookups);
-      if (found === "hidden") return undefined;
+      if (found === "hidden" || found === "opaque") return undefined;
       if (found !== "absent") return found;
     }
     return undefined;
@@ -135,7 +135,8 @@ export function inheritedDirectories(
       for (const layer of layers) {
         if (lookups.count > lookupsMax) break;
         const found = findInLayer(layer.path, path.split("/").filter(Boolean), lookups);
-        if (found === "absent") continue;
+        // containerd also takes the attributes of a directory below an opaque one.
+        if (found === "absent" || found === "opaque") continue;
         if (found === "hidden" || !found.stats.isDirectory()) break;
         const { uid, gid } = found.stats;
         const mode = found.stats.mode & 0o7777;
@@ -149,16 +150,21 @@ export function inheritedDirectories(
 }
 
 /**
- * Returns `hidden` if the layer hides the file in lower layers with a whiteout, an opaque directory or another file.
+ * Returns `hidden` if the layer hides the file in lower layers with a whiteout or another file, and `opaque` if an opaque
+ * directory does.
  */
-function findInLayer(layer: string, parts: readonly string[], lookups?: Lookups): LayeredFile | "absent" | "hidden" {
+function findInLayer(
+  layer: string,
+  parts: readonly string[],
+  lookups?: Lookups,
+): LayeredFile | "absent" | "hidden" | "opaque" {
   let path = layer;
   let isOpaque = false;
   for (const [index, part] of parts.entries()) {
     path = join(path, part);
     if (lookups) lookups.count += index + 1;
     const stats = lstatSync(path, { throwIfNoEntry: false });
-    if (stats === undefined) return isOpaque ? "hidden" : "absent";
+    if (stats === undefined) return isOpaque ? "opaque" : "absent";
     if (index === parts.length - 1) return isWhiteout(stats) ? "hidden" : { path, stats };
     if (!stats.isDirectory()) return "hidden";
     isOpaque ||= getExtendedAttribute(path, opaqueAttributeIn(hostUserNamespace()))?.[0] === "y".charCodeAt(0);

@@ -107,7 +107,7 @@ function platformKeyOf({ architecture: given, variant = "" }: Platform): string 
   return `${architecture}/${variant.replace(/^(?=\d)/, "v").replace(/\.0$/, "") || (defaultVariants.get(architecture) ?? "")}`;
 }
 
-/** Returns the manifest for this host. If the index has a single entry without a platform, returns that entry. */
+/** Returns the manifest for this host. An entry without a platform is the last choice. */
 export function choosePlatform(
   manifests: readonly (Descriptor & { readonly platform: Platform | undefined })[],
   wanted: Platform,
@@ -115,8 +115,7 @@ export function choosePlatform(
   const [fitting] = (runnablePlatforms.get(wanted.architecture) ?? [platformKeyOf(wanted)]).flatMap((key) =>
     manifests.filter(({ platform }) => platform?.os === wanted.os && platformKeyOf(platform) === key),
   );
-  const [only] = manifests;
-  return fitting ?? (manifests.length === 1 && only?.platform === undefined ? only : undefined);
+  return fitting ?? manifests.find(({ platform }) => platform === undefined);
 }
 
 /** The blobs that an image consists of. */

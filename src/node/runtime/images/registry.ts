@@ -1,7 +1,7 @@
 /** Client of the Docker Registry HTTP API v2, for pulls only. */
 import { STATUS_CODES } from "node:http";
 import * as v from "valibot";
-import { hostCaCertificates, isProxied, proxyOptionFor } from "#lib/base/io.ts";
+import { fetchOutside, hostCaCertificates, proxyFor } from "#lib/base/io.ts";
 import {
   type AddressCheck,
   type Clock,
@@ -142,7 +142,7 @@ export class RegistryClient {
     const giveUp = new AbortController();
     const signal = AbortSignal.any([this.#options.signal, giveUp.signal]);
     try {
-      const result = this.#send(url, { ...request, redirect: "manual", decompress: false, signal });
+      const result = this.#send(url, { ...request, decompress: false, signal });
       const response = await raceTimeout(clock, pace.periodMs, { result, late: undefined });
       if (response !== undefined) return response;
       giveUp.abort();
@@ -164,13 +164,13 @@ export class RegistryClient {
     const { tlsOf, egress } = this.#options;
     const isSecure = url.protocol === "https:";
     const tls = isSecure ? tlsOptionsOf(tlsOf(url.host)) : undefined;
-    const sendByName = () => fetch(url, { ...request, ...(tls && { tls }), ...proxyOptionFor(url) });
+    const sendByName = () => fetchOutside(url, { ...request, ...(tls && { tls }) });
     if (egress.isTrusted(url.host)) return sendByName();
 
     const host = url.hostname.replace(/^\[|\]$/g, "");
     const port = Number(url.port || (isSecure ? 443 : 80));
     const resolving = permittedAddresses({ host, port }, egress);
-    if (isProxied(url)) {
+    if (proxyFor(url) !== undefined) {
       // The proxy resolves the name, and a node behind a proxy often cannot resolve the name itself.
       await resolving.catch((error: unknown) =>
         error instanceof EgressDeniedError ? Promise.reject(error) : undefined,
@@ -185,7 +185,10 @@ export class RegistryClient {
     let failure: unknown;
     for (const address of await resolving) {
       try {
-        return await fetch(`${url.protocol}//${joinHostPort(address, port)}${url.pathname}${url.search}`, pinned);
+        return await fetchOutside(
+          `${url.protocol}//${joinHostPort(address, port)}${url.pathname}${url.search}`,
+          pinned,
+        );
       } catch (error) {
         failure ??= error;
       }

@@ -9,7 +9,7 @@
  */
 import { openSync } from "node:fs";
 import { Readable } from "node:stream";
-import { createGunzip, createZstdDecompress } from "node:zlib";
+import { constants, createGunzip, createZstdDecompress } from "node:zlib";
 import type { DiskReserve } from "#lib/base/index.ts";
 import { createDiskGuard } from "#lib/base/io.ts";
 import { changeRoot, hostUserNamespace, processControl, syncFileSystem } from "#lib/linux/io.ts";
@@ -138,6 +138,8 @@ async function* decompress(source: AsyncIterable<Uint8Array>): AsyncIterable<Uin
     yield* Readable.from(whole(), { objectMode: false }).pipe(createGunzip({ chunkSize }));
   } else if (/^(28b52ffd|5.2a4d18)$/.test(magic)) {
     // The second magic number is a skippable frame, with which `pzstd` output begins.
-    yield* Readable.from(whole(), { objectMode: false }).pipe(createZstdDecompress({ chunkSize }));
+    // containerd's decoder allows a window of 512 MiB.
+    const params = { [constants.ZSTD_d_windowLogMax]: 29 };
+    yield* Readable.from(whole(), { objectMode: false }).pipe(createZstdDecompress({ chunkSize, params }));
   } else yield* whole();
 }

@@ -3,7 +3,8 @@
  *
  * Whiteouts are converted to the overlayfs format: a 0:0 character device for a removed name, and
  * an extended attribute on a directory that hides lower layers. The caller has chrooted into the target directory,
- * so no name or link can escape that directory. Names that try to escape are also rejected.
+ * so no name or link can escape that directory. Names that try to escape are also rejected. Paths are Latin-1 strings
+ * of their bytes, because names need not be UTF-8.
  */
 import {
   chmodSync,
@@ -70,15 +71,18 @@ export async function untar(
   root: string,
   options: UntarOptions,
 ): Promise<UntarResult> {
-  const layer = new LayerWriter(root, options);
+  const layer = new LayerWriter(Buffer.from(root).toString("latin1"), options);
   let entries = 0;
-  for await (const read of readTar(source)) {
+  for await (const read of readTar(source, { isLayer: true, encoding: "latin1" })) {
     entries++;
     await layer.add(read);
   }
   layer.finish();
   return { entries, bytes: layer.bytes, impliedDirectories: layer.impliedDirectories() };
 }
+
+const bytesOf = (path: string): Buffer => Buffer.from(path, "latin1");
+const textOf = (path: string): string => bytesOf(path).toString();
 
 class LayerWriter {
   bytes = 0;
@@ -118,24 +122,29 @@ class LayerWriter {
     }
     const { userNamespace } = this.#options;
     const unmapped = explainUnmappedIds(userNamespace, { uid: [entry.uid], gid: [entry.gid] });
-    if (unmapped !== undefined) throw new RangeError(`cannot unpack ${JSON.stringify(entry.name)}: ${unmapped}`);
+    if (unmapped !== undefined)
+      throw new RangeError(`cannot unpack ${JSON.stringify(textOf(entry.name))}: ${unmapped}`);
     switch (entry.type) {
       case "directory":
         this.#makeDirectory(path, entry);
         return;
       case "symlink":
         remove(path);
-        symlinkSync(entry.linkName, path);
-        lchownSync(path, entry.uid, entry.gid);
-        lutimesSync(path, entry.mtime, entry.mtime);
+        symlinkSync(bytesOf(entry.linkName), bytesOf(path));
+        lchownSync(bytesOf(path), entry.uid, entry.gid);
+        lutimesSync(bytesOf(path), entry.mtime, entry.mtime);
         break;
       case "hardlink": {
         const target = this.#resolve(entry.linkName);
         if (target !== path) {
           remove(path);
-          linkSync(target, path);
+          linkSync(bytesOf(target), bytesOf(path));
         }
-        return;
+        // As in containerd, the last entry of a file decides.
+        lchownSync(bytesOf(path), entry.uid, entry.gid);
+        if (!lstatSync(bytesOf(path)).isSymbolicLink()) chmodSync(bytesOf(path), entry.mode);
+        lutimesSync(bytesOf(path), entry.mtime, entry.mtime);
+        break;
       }
       case "characterDevice":
       case "blockDevice":
@@ -145,9 +154,10 @@ class LayerWriter {
         if (userNamespace && entry.type !== "fifo") return;
         const kind = { characterDevice: S_IFCHR, blockDevice: S_IFBLK, fifo: S_IFIFO }[entry.type];
         const device = entry.type === "fifo" ? 0 : deviceNumber(entry.major, entry.minor);
-        makeDeviceNode(path, kind | entry.mode, device);
-        chownSync(path, entry.uid, entry.gid);
-        chmodSync(path, entry.mode);
+        makeDeviceNode(bytesOf(path), kind | entry.mode, device);
+        chownSync(bytesOf(path), entry.uid, entry.gid);
+        chmodSync(bytesOf(path), entry.mode);
+        utimesSync(bytesOf(path), entry.mtime, entry.mtime);
         break;
       }
       case "file":
@@ -162,7 +172,7 @@ class LayerWriter {
   impliedDirectories(): readonly string[] {
     return [...this.#made]
       .filter((path) => !this.#directoryTimes.has(path))
-      .map((path) => path.slice(this.#root.length))
+      .map((path) => textOf(path.slice(this.#root.length)))
       .filter((path) => path.length > 1)
       .sort((a, b) => a.length - b.length)
       .slice(0, impliedDirectoriesMax);
@@ -173,11 +183,12 @@ class LayerWriter {
       this.#options.guard();
       whiteOut(path, opaqueAttributeIn(this.#options.userNamespace));
     }
-    for (const [path, mtime] of this.#directoryTimes) utimesSync(path, mtime, mtime);
+    for (const [path, mtime] of this.#directoryTimes) utimesSync(bytesOf(path), mtime, mtime);
   }
 
   #resolve(name: string): string {
-    if (name.split("/").includes("..")) throw new RangeError(`tar: refused name ${JSON.stringify(name)}`);
+    if (posix.normalize(`./${name}/`).startsWith("../"))
+      throw new RangeError(`tar: refused name ${JSON.stringify(textOf(name))}`);
     const path = posix.normalize(`/${name}`).replace(/\/+$/, "");
     return this.#root + path || "/";
   }
@@ -187,20 +198,20 @@ class LayerWriter {
     const parent = posix.dirname(path);
     if (this.#made.has(parent)) return;
     const missing: string[] = [];
-    for (let each = parent; !existsSync(each); each = posix.dirname(each)) missing.push(each);
+    for (let each = parent; !existsSync(bytesOf(each)); each = posix.dirname(each)) missing.push(each);
     for (const each of missing.toReversed()) {
       this.#reserve();
-      mkdirSync(each, { mode: 0o755 });
+      mkdirSync(bytesOf(each), { mode: 0o755 });
     }
     for (let each = parent; !this.#made.has(each); each = posix.dirname(each)) this.#made.add(each);
   }
 
   #makeDirectory(path: string, entry: TarEntry): void {
-    const existing = lstatSync(path, { throwIfNoEntry: false });
+    const existing = lstatSync(bytesOf(path), { throwIfNoEntry: false });
     if (existing && !existing.isDirectory()) remove(path);
-    if (!existing?.isDirectory()) mkdirSync(path);
-    chownSync(path, entry.uid, entry.gid);
-    chmodSync(path, entry.mode);
+    if (!existing?.isDirectory()) mkdirSync(bytesOf(path));
+    chownSync(bytesOf(path), entry.uid, entry.gid);
+    chmodSync(bytesOf(path), entry.mode);
     setAttributes(path, entry);
     this.#directoryTimes.set(path, entry.mtime);
   }
@@ -225,25 +236,25 @@ class LayerWriter {
 }
 
 function whiteOut(path: string, opaqueAttribute: string): void {
-  const makeOpaque = (directory: string) => setExtendedAttribute(directory, opaqueAttribute, Buffer.from("y"));
+  const makeOpaque = (directory: string) => setExtendedAttribute(bytesOf(directory), opaqueAttribute, Buffer.from("y"));
   const parent = posix.dirname(path);
   const name = posix.basename(path);
   if (name === opaqueMarker) return makeOpaque(parent);
   // Metadata of AUFS, which other file systems do not use.
   if (name.startsWith(".wh..wh.")) return;
   const target = posix.join(parent, name.slice(whiteoutPrefix.length));
-  const own = lstatSync(target, { throwIfNoEntry: false });
-  if (own === undefined) makeDeviceNode(target, S_IFCHR, 0);
+  const own = lstatSync(bytesOf(target), { throwIfNoEntry: false });
+  if (own === undefined) makeDeviceNode(bytesOf(target), S_IFCHR, 0);
   else if (own.isDirectory()) makeOpaque(target);
 }
 
 function createFile(path: string): number {
   try {
-    return openSync(path, "wx", 0o600);
+    return openSync(bytesOf(path), "wx", 0o600);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
     remove(path);
-    return openSync(path, "wx", 0o600);
+    return openSync(bytesOf(path), "wx", 0o600);
   }
 }
 
@@ -257,7 +268,7 @@ function setAttributes(path: string, entry: TarEntry): void {
   for (const [name, value] of entry.extendedAttributes) {
     if (!permittedAttributes.test(name)) continue;
     try {
-      setExtendedAttribute(path, name, value);
+      setExtendedAttribute(bytesOf(path), name, value);
     } catch (error) {
       // The file system may not support the attribute, and symlinks cannot have `user.` attributes.
       const { code } = error as NodeJS.ErrnoException;
@@ -268,7 +279,8 @@ function setAttributes(path: string, entry: TarEntry): void {
 
 /** Recursive `fs.rm` needs seconds for a deep tree, and `removeTree` needs /proc. PATH_MAX limits this recursion. */
 function remove(path: string): void {
-  if (!lstatSync(path, { throwIfNoEntry: false })?.isDirectory()) return rmSync(path, { force: true });
-  for (const name of readdirSync(path)) remove(`${path}/${name}`);
-  rmdirSync(path);
+  if (!lstatSync(bytesOf(path), { throwIfNoEntry: false })?.isDirectory())
+    return rmSync(bytesOf(path), { force: true });
+  for (const name of readdirSync(bytesOf(path), "latin1")) remove(`${path}/${name}`);
+  rmdirSync(bytesOf(path));
 }

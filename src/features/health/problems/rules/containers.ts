@@ -3,7 +3,7 @@ import { abbreviateByteQuantity, containersOf } from "#api/index.ts";
 import { killCauseOf, shutdownReason } from "#api/kubun/index.ts";
 import { eventLastSeen, type RuleContext } from "#api/problems/index.ts";
 import type { ContainerStateTerminated, ContainerStatus, Pod } from "#api/types/core.v1.ts";
-import { lookupTable } from "#lib/base/index.ts";
+import { isRegistryRateLimit, lookupTable } from "#lib/base/index.ts";
 import {
   type Cause,
   classify,
@@ -94,7 +94,7 @@ function waitingCause(pod: Pod, status: ContainerStatus): Cause | undefined {
   switch (reason) {
     case "ErrImagePull":
     case "ImagePullBackOff":
-      return { ...ofImage, code: "ImageNotPulled" };
+      return { ...ofImage, code: isRegistryRateLimit(detail) ? "ImagePullRateLimited" : "ImageNotPulled" };
     case "ErrImageNeverPull":
       return { ...ofImage, code: "ImageNotPresent" };
     case "InvalidImageName":
