@@ -412,6 +412,8 @@ export interface Mount {
    * not apply to the volume.
    */
   readonly isInDataDirectory?: boolean;
+  /** Whether the files are there for the pod, as in the data directory, so that the runtime may give them an SELinux label. */
+  readonly isManaged?: boolean;
   /** Whether to populate an empty directory with the image's files and owner at `containerPath`. */
   readonly isFilledFromImage?: boolean;
   readonly containerPath: string;

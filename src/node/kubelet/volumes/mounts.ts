@@ -56,6 +56,7 @@ export async function containerMountsOf(input: MountsInput): Promise<Mount[]> {
       // Pinning a mount would keep it from propagating to the host.
       ...(subPath || (root.isResolved && propagation !== "bidirectional") ? { isResolved: true } : {}),
       ...(volume.emptyDir || isContentVolume(volume) || ready?.isInDataDirectory ? { isInDataDirectory: true } : {}),
+      ...(ready?.appliesFsGroup && !ready.isInDataDirectory && !isReadOnly ? { isManaged: true } : {}),
       containerPath: containerPathOf(mount),
       readOnly: mount.readOnly === true || isReadOnly || isContentVolume(volume),
       ...(isRecursiveReadOnly(mount, features) ? { isRecursiveReadOnly: true } : {}),

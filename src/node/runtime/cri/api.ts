@@ -87,6 +87,7 @@ const Mount = message({
   containerPath: string(1),
   hostPath: string(2),
   readonly: bool(3),
+  selinuxRelabel: bool(4),
   propagation: int(5),
   recursiveReadOnly: bool(8),
   image: one(9, ImageSpec),

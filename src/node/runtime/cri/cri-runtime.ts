@@ -240,9 +240,9 @@ class CriRuntime implements Runtime {
   }
 
   /** Attaches a running sandbox, which keeps any addresses that it has. */
-  async #connect({ status, config, pid }: SandboxRecord): Promise<void> {
+  async #connect({ status, config, netnsPath }: SandboxRecord): Promise<void> {
     if (config.hostNetwork) return;
-    const netnsPath = `/proc/${pid}/ns/net`;
+    if (netnsPath === undefined) throw unsupported("reports no network namespace of its sandboxes");
     if (this.#options.network) await this.#attach(status.id, netnsPath, config);
     else {
       if (config.dockerDns) redirectDockerDns(netnsPath, config.dockerDns.address);
@@ -409,9 +409,9 @@ class CriRuntime implements Runtime {
   }
 
   async dial(sandboxId: string, port: number): Promise<ByteStream> {
-    const { pid } = this.#state.sandbox(sandboxId);
-    if (pid === 0) throw new RuntimeError("NotRunning", `sandbox ${sandboxId} is not ready`);
-    return dialInNamespace(`/proc/${pid}/ns/net`, port);
+    const { netnsPath } = this.#state.sandbox(sandboxId);
+    if (netnsPath === undefined) throw new RuntimeError("NotRunning", `sandbox ${sandboxId} is not ready`);
+    return dialInNamespace(netnsPath, port);
   }
 
   async *readLog(id: string, options: LogOptions): AsyncIterable<LogRecord> {

@@ -1,5 +1,5 @@
 /** The image service of a CRI runtime, which pulls using its own registry configuration. */
-import { parseReference } from "../images/reference.ts";
+import { normalizeImageName, parseReference } from "../images/reference.ts";
 import { pullFailureTypeOf } from "../pull-failure.ts";
 import type { ImageService, ImageStatus } from "../types.ts";
 import { cri, type Image } from "./api.ts";
@@ -19,7 +19,7 @@ export function createCriImages(connection: CriConnection): ImageService {
       const { registry } = parseReference(image);
       // With an address, containerd sends the credentials only to this host, and not to mirrors.
       const serverAddress = `https://${registry === "docker.io" ? "registry-1.docker.io" : registry}`;
-      const request = { image: { image }, auth: auth && { ...auth, serverAddress } };
+      const request = { image: imageSpecOf(image), auth: auth && { ...auth, serverAddress } };
       const pulled = connection.call(cri.pullImage, request, { timeoutMs: pullMsMax, signal });
       const { imageRef } = await pulled.catch((error: unknown) => rethrowAs(pullFailureTypeOf(String(error)))(error));
       return (await findImage(connection, imageRef))?.id ?? imageRef;
@@ -37,13 +37,18 @@ export function createCriImages(connection: CriConnection): ImageService {
       return lastList;
     },
     async remove(image) {
-      await connection.call(cri.removeImage, { image: { image } }).catch(ignoreNotFound);
+      await connection.call(cri.removeImage, { image: imageSpecOf(image) }).catch(ignoreNotFound);
     },
   };
 }
 
+/** CRI-O would look for a short name in the registries of its search list, and refuses one that is ambiguous. */
+export const imageSpecOf = (image: string): { readonly image: string } => ({
+  image: /^(sha256:)?[0-9a-f]{64}$/.test(image) ? image : (normalizeImageName(image) ?? image),
+});
+
 export async function findImage(connection: CriConnection, image: string): Promise<Image | undefined> {
-  return (await connection.call(cri.imageStatus, { image: { image } }).catch(ignoreNotFound))?.image;
+  return (await connection.call(cri.imageStatus, { image: imageSpecOf(image) }).catch(ignoreNotFound))?.image;
 }
 
 function statusOf({ id, repoTags, repoDigests, size, uid, username, pinned }: Image): ImageStatus {

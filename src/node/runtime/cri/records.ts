@@ -28,8 +28,8 @@ export interface SandboxRecord {
   /** Its addresses are those that the runtime reports. */
   readonly status: SandboxStatus;
   readonly config: SandboxConfig;
-  /** PID of a process in the sandbox's namespaces, or 0 if the sandbox is not ready. */
-  readonly pid: number;
+  /** Undefined if the sandbox is not ready. */
+  readonly netnsPath: string | undefined;
 }
 
 export interface ContainerRecord {
@@ -57,7 +57,7 @@ export function sandboxRecordOf(sandbox: PodSandbox, info: MapEntries, ips: read
     state: sandboxStates[sandbox.state] ?? "notReady",
     createdAtMs: millisecondsOf(sandbox.createdAt),
   };
-  return { status, config, pid: pidOf(info) };
+  return { status, config, netnsPath: status.state === "ready" ? netnsPathOf(config, info) : undefined };
 }
 
 export function containerRecordOf(sandboxId: string, given: CriContainerStatus, info: MapEntries): ContainerRecord {
@@ -92,7 +92,22 @@ const withoutOwn = (entries: MapEntries) => fromMapEntries(entries.filter(({ key
 /** Go's zero time is before 1970. */
 const millisecondsOf = (nanoseconds: number): number => Math.max(0, Math.floor(nanoseconds / 1e6));
 
-/** The content of `info` is runtime-specific, but containerd and CRI-O both include the PID. */
+const namespacesSchema = v.object({
+  runtimeSpec: v.object({
+    linux: v.object({ namespaces: v.array(v.object({ type: v.string(), path: v.optional(v.string()) })) }),
+  }),
+});
+
+/** CRI-O runs no process for a sandbox unless its containers share a PID namespace. */
+function netnsPathOf({ hostNetwork }: SandboxConfig, info: MapEntries): string | undefined {
+  if (hostNetwork) return "/proc/self/ns/net";
+  const pid = pidOf(info);
+  if (pid !== 0) return `/proc/${pid}/ns/net`;
+  const spec = tryDecodeJson(namespacesSchema, fromMapEntries(info)["info"])?.runtimeSpec;
+  return spec?.linux.namespaces.find(({ type }) => type === "network")?.path;
+}
+
+/** The content of `info` is runtime-specific, but containerd and CRI-O both include a container's PID. */
 function pidOf(info: MapEntries): number {
   return (JSON.parse(fromMapEntries(info)["info"] ?? "{}") as { readonly pid?: number }).pid ?? 0;
 }

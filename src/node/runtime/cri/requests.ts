@@ -20,6 +20,7 @@ import {
   signalValueOf,
 } from "./api.ts";
 import type { CriDaemon } from "./daemon.ts";
+import { imageSpecOf } from "./images.ts";
 import { criMetadataKeys } from "./records.ts";
 
 export interface RequestContext {
@@ -85,16 +86,17 @@ export interface ContainerContext extends RequestContext {
 
 export function criContainerRequest(config: ContainerConfig, context: ContainerContext): CriContainerConfig {
   const { name, attempt, command, args, logPath, stdin, stdinOnce, tty, stopSignal } = config;
-  const mounts = config.mounts.map(({ containerPath, hostPath, readOnly, isRecursiveReadOnly, propagation }) => ({
-    containerPath,
-    hostPath,
-    readonly: readOnly,
-    recursiveReadOnly: isRecursiveReadOnly,
-    propagation: mountPropagations[propagation],
+  const mounts = config.mounts.map((mount) => ({
+    containerPath: mount.containerPath,
+    hostPath: mount.hostPath,
+    readonly: mount.readOnly,
+    recursiveReadOnly: mount.isRecursiveReadOnly,
+    propagation: mountPropagations[mount.propagation],
+    selinuxRelabel: mount.isInDataDirectory === true || mount.isManaged === true,
   }));
   const imageMounts = (config.imageMounts ?? []).map(({ containerPath, image, subPath }) => ({
     containerPath,
-    image: { image },
+    image: imageSpecOf(image),
     imageSubPath: subPath,
     readonly: true,
   }));

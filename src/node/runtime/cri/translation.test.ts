@@ -2,8 +2,9 @@
 import { expect, test } from "bun:test";
 import { cri, type StatusResponse, signalValueOf } from "./api.ts";
 import { describeCriDaemon } from "./daemon.ts";
+import { imageSpecOf } from "./images.ts";
 import { normalizeLogTime } from "./records.ts";
-import { systemdSliceOf } from "./requests.ts";
+import { criContainerRequest, systemdSliceOf } from "./requests.ts";
 
 const statusWith = (config?: object): StatusResponse => {
   const info = config ? [{ key: "config", value: JSON.stringify(config) }] : [];
@@ -50,4 +51,21 @@ test("converts log timestamps", () => {
     "2026-01-01T23:04:05.120000000Z",
     "2026-01-02T03:04:05.000000000Z",
   ]);
+});
+
+test("sends an image's full name, and an ID as it is", () => {
+  const id = "a".repeat(64);
+  expect(["postgres:16", id, `sha256:${id}`].map((each) => imageSpecOf(each).image)).toEqual([
+    "docker.io/library/postgres:16",
+    id,
+    `sha256:${id}`,
+  ]);
+});
+
+test("asks for SELinux labels on the pod's own volumes, and not on host paths", () => {
+  const mounts = [{ isInDataDirectory: true }, { isManaged: true }, {}];
+  const config = { mounts, env: [], resources: {}, security: { seccomp: "unconfined" } };
+  const request = criContainerRequest(config as never, { sandbox: {}, image: {} } as never);
+  const sent = cri.createContainer.request.decode(cri.createContainer.request.encode({ config: request }));
+  expect(sent.config!.mounts.map(({ selinuxRelabel }) => selinuxRelabel)).toEqual([true, true, false]);
 });

@@ -68,10 +68,16 @@ export async function importImage(
 /** Waits for a pull or import to finish. The daemon reports late failures inside the stream, after status 200. */
 export function awaitProgress(api: Docker, progress: NodeJS.ReadableStream): Promise<void> {
   return new Promise((resolve, reject) =>
-    api.modem.followProgress(progress, (error, events: readonly { readonly error?: string }[] | null) => {
-      const late = events?.find((each) => each.error)?.error;
+    api.modem.followProgress(progress, (error, events: readonly ProgressEvent[] | null) => {
+      const late = events?.map((each) => each.errorDetail?.message ?? each.error).find(Boolean);
       if (error || late) reject(error ?? new Error(late));
       else resolve();
     }),
   );
+}
+
+interface ProgressEvent {
+  readonly errorDetail?: { readonly message?: string };
+  /** Deprecated by Docker. */
+  readonly error?: string;
 }

@@ -24,7 +24,6 @@ const properties = [
   "Delegate=yes",
   // Otherwise a shutdown would stop the scope while the agent is still stopping pods gracefully.
   "DefaultDependencies=no",
-  "ManagedOOMPreference=omit",
   "TasksMax=infinity",
 ];
 
@@ -32,7 +31,11 @@ const properties = [
  * Returns a command that creates a scope and then executes `command` in the same process. A scope ends with its last
  * process, which may be long after its shim, so each shim needs a new `id`.
  */
-export const inShimScope = (id: string, command: readonly string[]): readonly string[] => [
+export const inShimScope = (
+  id: string,
+  command: readonly string[],
+  systemdVersion = readSystemdVersion(),
+): readonly string[] => [
   "systemd-run",
   "--scope",
   "--quiet",
@@ -41,8 +44,15 @@ export const inShimScope = (id: string, command: readonly string[]): readonly st
   `--unit=kubun-shim-${id}`,
   "--description=kubun container shim and monitors",
   ...properties.map((property) => `--property=${property}`),
+  ...(systemdVersion < 248 ? [] : ["--property=ManagedOOMPreference=omit"]),
   // systemd 258 expands variables by default, and versions before 254 lack this option.
   ...(command.some((word) => word.includes("$")) ? ["--expand-environment=no"] : []),
   "--",
   ...command,
 ];
+
+/** Returns NaN if the output has no version. */
+function readSystemdVersion(): number {
+  const { stdout } = Bun.spawnSync(["systemd-run", "--version"], { env: { PATH: hostSearchPath() }, timeout: 5_000 });
+  return Number(/^systemd (\d+)/.exec(stdout.toString())?.[1]);
+}
