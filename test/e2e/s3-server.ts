@@ -1,4 +1,8 @@
-/** A small S3 server in memory: uploads, lists, downloads and deletions, for kubun and for restic. */
+/**
+ * Amazon S3 in memory, for faults that tests inject. `test/outside` runs a real server.
+ *
+ * @see https://docs.aws.amazon.com/AmazonS3/latest/API/: PutObject, UploadPart, ListObjectsV2, GetObject, DeleteObject
+ */
 export interface S3Server extends Disposable {
   readonly endpoint: string;
   readonly objects: Map<string, Uint8Array>;

@@ -61,7 +61,41 @@ describe("an S3 store", () => {
   test("that answers everything with a page has not stored the snapshot", async () => {
     using page = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response("<html>Sign in</html>") });
     const location = openSnapshotLocation("s3://b/x", { ...keys, endpoint: page.url.origin });
-    await expect(location.put("a.db", source)).rejects.toThrow("has not stored a.db");
+    await expect(location.put("a.db", source)).rejects.toThrow("does not answer as S3 does");
+    await expect(location.list()).rejects.toThrow("does not answer as S3 does");
+  });
+
+  /** Lists nothing, and answers other requests with `answer`. */
+  const serveEmptyBucket = (answer: (request: Request) => Response) =>
+    Bun.serve({
+      hostname: "127.0.0.1",
+      port: 0,
+      fetch: (request) =>
+        request.method === "GET"
+          ? new Response("<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>")
+          : answer(request),
+    });
+
+  test("that accepts a snapshot and does not list it has not stored it", async () => {
+    using server = serveEmptyBucket(() => new Response(null, { headers: { etag: '"x"' } }));
+    const location = openSnapshotLocation("s3://b/x", { ...keys, endpoint: server.url.origin });
+    await expect(location.put("a.db", source)).rejects.toThrow("has not stored it");
+  });
+
+  test("cannot redirect a snapshot to another origin", async () => {
+    using other = serveS3();
+    using server = serveEmptyBucket(() => Response.redirect(`${other.endpoint}/b/a.db`, 307));
+    const location = openSnapshotLocation("s3://b/x", { ...keys, endpoint: server.url.origin });
+    await expect(location.put("a.db", source)).rejects.toThrow("status 307");
+    expect(other.counts.size).toBe(0);
+  });
+
+  test("that accepts a deletion and keeps the snapshot has not deleted it", async () => {
+    using s3 = serveS3();
+    s3.objects.set("b/x/a.db", bytes("kept"));
+    s3.objects.delete = () => true;
+    const location = openSnapshotLocation("s3://b/x", { ...keys, endpoint: s3.endpoint });
+    await expect(location.remove("a.db")).rejects.toThrow("still has a.db");
   });
 
   test("reports the cause of a failure", async () => {
@@ -74,7 +108,7 @@ describe("an S3 store", () => {
         { ...keys, endpoint: s3.endpoint, accessKeyId: "expired" },
         "rejects the credentials, or they lack permission (AccessDenied",
       ],
-      [{ ...keys, endpoint: other.url.origin }, "an error that is not an S3 error"],
+      [{ ...keys, endpoint: other.url.origin }, "does not answer as S3 does"],
       [{ endpoint: s3.endpoint }, "AWS_ACCESS_KEY_ID"],
     ] as const) {
       const message = await openSnapshotLocation("s3://b/x", settings)

@@ -1,7 +1,8 @@
-/** Turns directory and S3 errors into readable messages. Bun's own S3 error message gives no cause. */
+/** Turns directory and S3 errors into readable messages. */
 import { errorMessage, lookupTable } from "#lib/base/index.ts";
 
-const codeOf = (error: unknown): string => String((error as { readonly code?: unknown } | undefined)?.code ?? "");
+export const codeOf = (error: unknown): string =>
+  String((error as { readonly code?: unknown } | undefined)?.code ?? "");
 
 const directoryCauses = lookupTable<string>({
   ENOSPC: "its disk is full",
@@ -23,12 +24,13 @@ export function toDirectorySnapshotError(directory: string, error: unknown): unk
 const s3Causes: readonly (readonly [code: RegExp, cause: string])[] = [
   [/MISSING_CREDENTIALS/, "cannot be used without AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"],
   [/AccessDenied|InvalidAccessKeyId|SignatureDoesNotMatch|Token/, "rejects the credentials, or they lack permission"],
+  [/AuthorizationHeaderMalformed|PermanentRedirect/, "is in another region; name it with --s3-region"],
   [/NoSuchBucket/, "has no such bucket"],
   [/NoSuchKey/, "has no such file"],
   [/Quota|StorageFull|InsufficientStorage/, "is full"],
   [/CERT|TLS|SSL|SIGNATURE/, "has no certificate that this machine trusts"],
   [/Connection|Socket|Timeout|DNS|^E(CONN|HOST|NET|NOTFOUND|TIMEDOUT|AI_)/, "is unreachable"],
-  [/UnknownError/, "returned an error that is not an S3 error; check the endpoint"],
+  [/ForeignAnswer/, "does not answer as S3 does; check the endpoint"],
 ];
 
 export function toS3SnapshotError(
@@ -37,8 +39,7 @@ export function toS3SnapshotError(
 ) {
   const code = codeOf(error);
   const cause = s3Causes.find(([pattern]) => pattern.test(code))?.[1] ?? "refuses the request";
-  const own = errorMessage(error).replace(/^an unexpected error has occurred$/i, "");
-  const detail = [code, own].filter((part) => part !== "").join(": ");
+  const detail = [code, errorMessage(error)].filter((part) => part !== "").join(": ");
   // The endpoint URL may contain a password.
   const at = where.endpoint === undefined ? "" : ` at ${where.endpoint.replace(/\/\/[^/]*@/, "//")}`;
   return new Error(`${where.target}: the S3 store${at} ${cause} (${detail})`, { cause: error });

@@ -1,7 +1,8 @@
 export { SnapshotError, contentsForNewCluster, planClusterSnapshot, readClusterSnapshot } from "./snapshot.ts";
 export type { ClusterSnapshot, ClusterSnapshotInfo } from "./snapshot.ts";
 export { isS3, openSnapshotLocation, splitSnapshotPath, writeFileDurably } from "./location.ts";
-export type { SnapshotLocation, S3Settings, StoredSnapshot } from "./location.ts";
+export type { SnapshotLocation, StoredSnapshot } from "./location.ts";
+export type { S3Settings } from "./s3-bucket.ts";
 export { filterSnapshotFiles, unusedSnapshotName, hasSnapshotOrLater } from "./names.ts";
 export {
   evaluateSnapshotSchedule,

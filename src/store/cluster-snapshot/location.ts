@@ -1,12 +1,13 @@
 /** Snapshot locations: a directory or an S3-compatible bucket. */
 import { randomBytes } from "node:crypto";
 import { createReadStream, lstatSync } from "node:fs";
-import { mkdtemp, open, readdir, rm, stat } from "node:fs/promises";
+import { mkdtemp, open, readdir, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import type { RandomAccessFile } from "#store/etcd/index.ts";
 import { replaceFile, syncDirectory } from "#lib/base/io.ts";
-import { toDirectorySnapshotError, toS3SnapshotError } from "./causes.ts";
+import { codeOf, toDirectorySnapshotError, toS3SnapshotError } from "./causes.ts";
+import { S3Bucket, type S3Settings } from "./s3-bucket.ts";
 
 export interface StoredSnapshot {
   readonly name: string;
@@ -24,13 +25,6 @@ export interface SnapshotLocation {
   /** Calls `use` with the file. S3 objects are downloaded first. */
   read<T>(name: string, use: (file: RandomAccessFile) => Promise<T>): Promise<T>;
   remove(name: string): Promise<void>;
-}
-
-export interface S3Settings {
-  readonly endpoint?: string;
-  readonly region?: string;
-  readonly accessKeyId?: string;
-  readonly secretAccessKey?: string;
 }
 
 const s3Scheme = "s3://";
@@ -129,7 +123,7 @@ function s3Location(target: string, settings: S3Settings): SnapshotLocation {
   const [bucket = "", ...rest] = target.slice(s3Scheme.length).split("/");
   const prefix = rest.filter((part) => part !== "").join("/");
   const keyOf = (name: string): string => (prefix === "" ? name : `${prefix}/${name}`);
-  const client = new Bun.S3Client({ bucket, ...settings });
+  const client = new S3Bucket(bucket, settings);
   const explained = async <T>(request: () => Promise<T>): Promise<T> => {
     try {
       return await request();
@@ -138,49 +132,41 @@ function s3Location(target: string, settings: S3Settings): SnapshotLocation {
     }
   };
   /** Lists the files whose names begin with `start`. Unlike a HEAD request, a failed list request reports its cause. */
-  const list = async (start: string): Promise<readonly StoredSnapshot[]> => {
-    const found: StoredSnapshot[] = [];
-    for (let token: string | undefined, more = true; more;) {
-      const query = { ...(keyOf(start) && { prefix: keyOf(start) }), ...(token && { continuationToken: token }) };
-      const page: Bun.S3ListObjectsResponse = await explained(() => client.list(query));
-      for (const { key, size } of page.contents ?? []) {
-        const name = key.slice(keyOf("").length);
-        if (!name.includes("/")) found.push({ name, sizeBytes: size ?? 0 });
-      }
-      token = page.nextContinuationToken;
-      more = page.isTruncated === true && token !== undefined;
-    }
-    return found;
-  };
+  const list = async (start: string): Promise<readonly StoredSnapshot[]> =>
+    (await explained(() => Array.fromAsync(client.list(keyOf(start)))))
+      .map(({ key, sizeBytes }) => ({ name: key.slice(keyOf("").length), sizeBytes }))
+      .filter(({ name }) => !name.includes("/"));
   const sizeOf = async (name: string) => (await list(name)).find((each) => each.name === name)?.sizeBytes;
   return {
     description: target,
     list: () => list(""),
     sizeOf,
     async put(name, from) {
-      // Write-only credentials cannot list. Any other failure will recur in the upload.
-      const existingBytes = await sizeOf(name).catch(() => undefined);
-      if (existingBytes !== undefined) throw new Error(`${target} has a file ${name} already; try again`);
-      await explained(() => client.write(keyOf(name), Bun.file(from)));
-      // A login page also answers with 200. Only a store that refuses to list is taken at its word.
-      const storedBytes = await sizeOf(name).catch((error: Error) =>
-        (error.cause as { code?: string }).code === "AccessDenied" ? Bun.file(from).size : undefined,
-      );
-      if (storedBytes !== Bun.file(from).size)
-        throw new Error(
-          `${target} has not stored ${name}, although it accepted it; check that the endpoint is the S3 API`,
+      const file = Bun.file(from);
+      // Write-only credentials cannot list.
+      const listedSize = (otherwise: number | undefined) =>
+        sizeOf(name).catch((error: Error) =>
+          codeOf(error.cause) === "AccessDenied" ? otherwise : Promise.reject(error),
         );
+      if ((await listedSize(undefined)) !== undefined)
+        throw new Error(`${target} has a file ${name} already; try again`);
+      await explained(() => client.put(keyOf(name), file));
+      if ((await listedSize(file.size)) !== file.size)
+        throw new Error(`${target} has accepted ${name}, but has not stored it; check that the endpoint is the S3 API`);
     },
     async read(name, use) {
       const directory = await mkdtemp(join(tmpdir(), "kubun-backup-"));
       try {
         const path = join(directory, name);
-        await explained(() => Bun.write(path, client.file(keyOf(name))));
+        await explained(async () => writeFile(path, (await client.get(keyOf(name))).body ?? ""));
         return await readLocal(path, use);
       } finally {
         await rm(directory, { recursive: true, force: true });
       }
     },
-    remove: (name) => explained(() => client.delete(keyOf(name))),
+    async remove(name) {
+      await explained(() => client.delete(keyOf(name)));
+      if ((await sizeOf(name)) !== undefined) throw new Error(`${target} still has ${name} after its deletion`);
+    },
   };
 }

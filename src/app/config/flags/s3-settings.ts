@@ -9,6 +9,7 @@ export function s3FromEnvironment(given: { readonly endpoint?: string; readonly 
     region: given.region ?? env["AWS_REGION"],
     accessKeyId: env["AWS_ACCESS_KEY_ID"],
     secretAccessKey: env["AWS_SECRET_ACCESS_KEY"],
+    sessionToken: env["AWS_SESSION_TOKEN"],
   };
   return Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined));
 }
