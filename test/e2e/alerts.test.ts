@@ -1,32 +1,13 @@
 /** Tests alerts from three servers to Debian's Alertmanager and to a test webhook. */
 import { expect, test } from "bun:test";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { gatewayAddress, NetworkSegment } from "#lab/chaos/segment.ts";
-import { cachedTool } from "#scripts/tools.ts";
+import { startAlertmanager } from "../outside/programs.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { testDirectory } from "../support/test-directory.ts";
 import { Cluster, skipReason } from "./harness.ts";
 
 const waitMs = 180_000;
 const alertmanager = `http://${gatewayAddress}:9093`;
-
-function startAlertmanager(): AsyncDisposable {
-  const directory = testDirectory();
-  writeFileSync(join(directory, "config.yml"), "{ route: { receiver: none }, receivers: [{ name: none }] }");
-  const flags = [`--config.file=${directory}/config.yml`, `--storage.path=${directory}`, "--cluster.listen-address="];
-  const program = cachedTool("alertmanager")!;
-  // Debian's build reads its templates from /usr/share.
-  const script = 'mount --bind "${0%/bin/*}/share" /usr/share && exec "$0" "$@"';
-  const child = Bun.spawn(["unshare", "--mount", "sh", "-c", script, program, ...flags, "--log.level=warn"]);
-  return {
-    [Symbol.asyncDispose]: async () => {
-      child.kill();
-      await child.exited;
-    },
-  };
-}
 
 async function activeAlerts(): Promise<readonly string[]> {
   const response = await fetch(`${alertmanager}/api/v2/alerts`, { proxy: false });
@@ -37,7 +18,7 @@ test.skipIf(cannotRun(skipReason))(
   "alerts are sent once through a proxy, despite quorum loss and restarts",
   async () => {
     using segment = new NetworkSegment(3);
-    await using _alertmanager = startAlertmanager();
+    await using _alertmanager = await startAlertmanager(":9093");
     const messages: string[] = [];
     // ntfy.example does not resolve, so its messages can arrive only through this proxy.
     await using proxy = Bun.serve({

@@ -9,7 +9,7 @@ import { nodeIdentity } from "#app/common/index.ts";
 import { defineHostComponent, startedComponent } from "#app/components/index.ts";
 import { apiServer, hostExtensions } from "#app/server/index.ts";
 import { joinHostPort } from "#lib/base/index.ts";
-import { fetchOutside, removeDurablySync, replaceFileSync } from "#lib/base/io.ts";
+import { describeRefusal, fetchOutside, removeDurablySync, replaceFileSync } from "#lib/base/io.ts";
 import { decodeJson, dictionary, opaqueObject } from "#lib/base/schema/index.ts";
 import type { AlertReceiver } from "../api/alert-receiver.ts";
 import type { PostAlert, SentAlerts } from "../controllers/index.ts";
@@ -71,6 +71,7 @@ export const postAlert: PostAlert = async ({ url: text, authorization, clusterIp
     const cause = name === "TimeoutError" ? `no answer within ${postMsMax / 1000} s` : String(code ?? name);
     throw new Error(`the receiver cannot be reached (${cause})`);
   });
-  await response.body?.cancel();
-  if (!response.ok) throw new Error(`the receiver returned status ${response.status}`);
+  if (response.ok) return response.body?.cancel();
+  const secrets = `${url.pathname}${url.search} ${authorization ?? ""}`.match(/[\w.~-]{4,}/g) ?? [];
+  throw new Error(`the receiver returned status ${await describeRefusal(response, secrets)}`);
 };

@@ -209,3 +209,31 @@ test("a namespace cannot use up the updates of a node's alert", async () => {
   await during(30, [alert("m1", { consequences })]);
   expect(await during(60, [alert("m1", { consequences: [...consequences, "shop down shop"] })])).toHaveLength(1);
 });
+
+// Discord's limit: https://discord.com/developers/docs/resources/webhook#execute-webhook
+test.each(["It is silent.", "&*".repeat(150)])(
+  "a Slack message fits into Discord, and no outage is left out",
+  async (summary) => {
+    const { during, status } = await setUp({ format: "slack" });
+    const effect = `${summary} The shop is down.`;
+    const storm = Array.from({ length: 40 }, (_, at) => alert(`web${at}`, { namespace: `shop${at}`, summary, effect }));
+    const lengths = bodies(await during(600, storm)).map((each) => JSON.parse(each).text.length);
+    expect(Math.max(...lengths)).toBeLessThanOrEqual(2_000);
+    expect(status().alerts).toHaveLength(40);
+  },
+);
+
+test("Alertmanager gets a resolution again for five minutes, with the same end, unless the alert is back", async () => {
+  const { during } = await setUp({ format: "alertmanager" });
+  await during(60, [alert("m2"), alert("m3")]);
+  const sent = [...(await during(100, [])), ...(await during(900, [alert("m3")]))];
+  const endsOf = (name: string) =>
+    bodies(sent).flatMap((each) =>
+      JSON.parse(each).flatMap(({ labels, endsAt }: { labels: { name: string }; endsAt: string }) =>
+        labels.name === name ? endsAt : [],
+      ),
+    );
+  expect(endsOf("m2").length).toBeWithin(5, 8);
+  expect(new Set(endsOf("m2")).size).toBe(1);
+  expect(endsOf("m3").filter((each) => each === endsOf("m2")[0]).length).toBeLessThan(3);
+});

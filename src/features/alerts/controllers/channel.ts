@@ -5,7 +5,15 @@ import type { TimelineEntry } from "#features/monitoring/api/timeline.ts";
 import { problemObjectOf } from "#api/problems/index.ts";
 import type { AlertReceiver, AlertReceiverStatus } from "../api/alert-receiver.ts";
 import type { AlertDestination } from "./destination.ts";
-import { type AlertMessage, type AlertPayload, alertPayloadOf, alertTitleOf, omittedOutagesOf } from "./formats.ts";
+import {
+  type AlertMessage,
+  type AlertPayload,
+  alertPayloadOf,
+  alertTitleOf,
+  omittedOutagesOf,
+  type Resolution,
+  resolutionsAfter,
+} from "./formats.ts";
 import { type Alert, type AlertChanges, alertScopeOf, AlertTracker } from "./tracker.ts";
 
 /** Rejects unless the receiver accepts the request in time. The error message never contains any part of the URL. */
@@ -39,6 +47,7 @@ export class AlertChannel {
   readonly #rates = new Map<string, TokenBucket>();
   #status: AlertReceiverStatus;
   #repeatedMs = -Infinity;
+  #resolutions: readonly Resolution[] = [];
   #retry: { readonly atMs: number; readonly retries: number; readonly target: string } | undefined;
 
   /** @param status records what the receiver has already been sent */
@@ -72,11 +81,9 @@ export class AlertChannel {
     if (this.#retry?.target !== target) this.#retry = undefined;
     const message = isTest ? ({ type: "test" } as const) : this.#dueMessage(spec, nowMs);
     if (message === undefined) return;
+    const context = { receiver: name, clusterId, nowMs: world.clock.now(), resolutions: this.#resolutions };
     try {
-      await post(
-        destination,
-        alertPayloadOf(spec.format, message, { receiver: name, clusterId, nowMs: world.clock.now() }),
-      );
+      await post(destination, alertPayloadOf(spec.format, message, context));
     } catch (error) {
       const retries = this.#retry ? this.#retry.retries + 1 : 0;
       this.#retry = { atMs: nowMs + backoffMs(backoff, retries, world.random), retries, target };
@@ -92,6 +99,8 @@ export class AlertChannel {
     }
     if (message.type === "changes") {
       this.#repeatedMs = nowMs;
+      if (spec.format === "alertmanager")
+        this.#resolutions = resolutionsAfter(message, this.#resolutions, context.nowMs);
       // A periodic resend to Alertmanager is not worth a status write.
       if (message.begun.length + message.ended.length === 0) return;
       this.#charge(message, nowMs);
@@ -128,11 +137,11 @@ export class AlertChannel {
     if (format === "heartbeat") return nowMs - this.#repeatedMs >= heartbeatMs ? { type: "greeting" } : undefined;
     if (this.#retry !== undefined && nowMs < this.#retry.atMs) return undefined;
     const all = this.#tracker.changes(nowMs);
-    const changes = format === "alertmanager" ? all : this.#tracker.changes(nowMs, omittedOutagesOf(all));
+    const changes = format === "alertmanager" ? all : this.#tracker.changes(nowMs, omittedOutagesOf(format, all));
     const hasNews = changes.begun.length + changes.ended.length > 0;
     const isDue =
       format === "alertmanager"
-        ? hasNews || (changes.firing.length > 0 && nowMs - this.#repeatedMs >= repeatMs)
+        ? hasNews || (changes.firing.length + this.#resolutions.length > 0 && nowMs - this.#repeatedMs >= repeatMs)
         : scopesOf(all).some((scope) => !this.#rates.get(scope)?.waitMs(nowMs));
     if (isDue) return { type: "changes", ...changes };
     return isConditionTrue(this.#status.conditions, "Ready") ? undefined : { type: "greeting" };

@@ -23,6 +23,13 @@ export interface AlertMessageContext {
   readonly receiver: string;
   readonly clusterId: string;
   readonly nowMs: number;
+  /** Earlier resolutions, which Alertmanager asks its clients to repeat. */
+  readonly resolutions?: readonly Resolution[];
+}
+
+export interface Resolution {
+  readonly alert: Alert;
+  readonly endMs: number;
 }
 
 export interface AlertPayload {
@@ -36,8 +43,17 @@ export interface AlertPayload {
  * change.
  */
 const lifetimeMs = 10 * 60_000;
-/** ntfy turns messages over 4096 bytes into attachments. */
-const textBytesMax = 3_500;
+const resolutionRepeatMs = 5 * 60_000;
+/**
+ * Room for the alerts in a chat message. ntfy turns more than 4,096 bytes into an attachment, and Discord, which takes
+ * Slack's format, refuses more than 2,000 characters.
+ */
+const roomOf = (format: AlertFormat): { readonly size: number; readonly sizeOf: (text: string) => number } =>
+  format === "slack"
+    ? { size: 1_600, sizeOf: (text) => slackText(text).length }
+    : { size: 3_500, sizeOf: (text) => new TextEncoder().encode(text).length };
+/** A title of this length always fits, however much of it needs escaping. */
+const fittingLength = 250;
 const consequencesShownMax = 4;
 const describedAlertsMax = 3;
 const json = { "Content-Type": "application/json" };
@@ -94,7 +110,7 @@ export const alertTitleOf = ({ effect, summary }: Alert): string => (effect ? `$
 export function alertPayloadOf(format: AlertFormat, message: AlertMessage, context: AlertMessageContext): AlertPayload {
   if (format === "heartbeat") return { headers: {}, body: "" };
   if (format === "alertmanager") return { headers: json, body: JSON.stringify(alertmanagerAlerts(message, context)) };
-  const { title, text } = textOf(message, context);
+  const { title, text } = textOf(format, message, context);
   if (format === "slack") return { headers: json, body: JSON.stringify({ text: `*${title}*\n${slackText(text)}` }) };
   const begun = message.type === "changes" ? message.begun : [];
   const isCritical = begun.some(({ severity }) => severity === "critical");
@@ -109,6 +125,7 @@ const greetings = {
 } as const;
 
 function textOf(
+  format: AlertFormat,
   message: AlertMessage,
   { receiver }: AlertMessageContext,
 ): { readonly title: string; readonly text: string } {
@@ -120,7 +137,7 @@ function textOf(
     worse: replaced.length,
     resolved: ended.length,
   }).map(([label, count]) => count > 0 && `${count} ${label}`);
-  const shown = [...entriesOf(message).values()];
+  const shown = [...entriesOf(format, message).values()];
   const more = begun.length + ended.length - shown.length;
   return {
     title: `${sender}: ${counts.filter(Boolean).join(", ")}`,
@@ -129,19 +146,20 @@ function textOf(
 }
 
 /** Returns the IDs of the new outages that a chat message has no room for. */
-export function omittedOutagesOf(changes: AlertChanges): ReadonlySet<string> {
-  const entries = entriesOf(changes);
+export function omittedOutagesOf(format: AlertFormat, changes: AlertChanges): ReadonlySet<string> {
+  const entries = entriesOf(format, changes);
   return new Set(changes.begun.filter((each) => each.effect && !entries.has(each)).map(({ id }) => id));
 }
 
 /** Returns the text of each alert that fits into a chat message. The namespaces take turns, each with its worst first. */
-function entriesOf({ begun, ended }: AlertChanges): ReadonlyMap<Alert, string> {
-  let freeBytes = textBytesMax;
+function entriesOf(format: AlertFormat, { begun, ended }: AlertChanges): ReadonlyMap<Alert, string> {
+  const { size, sizeOf } = roomOf(format);
+  let free = size;
   const entries = new Map<Alert, string>();
   const append = (alert: Alert, text: string): void => {
-    const bytes = new TextEncoder().encode(text).length + 2;
-    if (bytes > freeBytes) return;
-    freeBytes -= bytes;
+    const needed = sizeOf(text) + 2;
+    if (needed > free) return;
+    free -= needed;
     entries.set(alert, (entries.get(alert) ?? "") + text);
   };
 
@@ -154,7 +172,10 @@ function entriesOf({ begun, ended }: AlertChanges): ReadonlyMap<Alert, string> {
     return `${alert.effect ? `${alert.effect}\n` : ""}${alert.severity.toUpperCase()} ${line}`;
   };
   const all = fairOrder([...worstFirst, ...ended], problemOwnerOf);
-  for (const alert of all) append(alert, titleOf(alert));
+  for (const alert of all) {
+    const title = titleOf(alert);
+    append(alert, sizeOf(title) + 2 > size ? shortLine(title, fittingLength) : title);
+  }
   if (begun.length <= describedAlertsMax)
     for (const alert of worstFirst)
       if (alert.description && entries.has(alert)) append(alert, `\n${alert.description}`);
@@ -174,7 +195,7 @@ const slackText = (text: string): string =>
 
 function alertmanagerAlerts(
   message: AlertMessage,
-  { clusterId: cluster, nowMs }: AlertMessageContext,
+  { clusterId: cluster, nowMs, resolutions = [] }: AlertMessageContext,
 ): readonly object[] {
   if (message.type === "greeting") return [];
   if (message.type !== "changes") {
@@ -187,13 +208,31 @@ function alertmanagerAlerts(
       labels: { alertname, severity, cluster, kind, name, namespace, problem },
       annotations: { summary: alertTitleOf(alert), description },
       // Alertmanager rejects an alert that ends before it starts, and a node's clock may be ahead.
-      startsAt: formatTime(Math.min(Date.parse(startTime) || nowMs, nowMs)),
+      startsAt: formatTime(Math.min(Date.parse(startTime) || nowMs, nowMs, endMs)),
       endsAt: formatTime(endMs),
     };
   };
-  // Labels identify an alert, so only a new severity makes it another one.
-  const relabeled = message.replaced.filter((old) =>
-    message.begun.some(({ id, severity }) => id === old.id && severity !== old.severity),
+  return [
+    ...resolutionsAfter(message, resolutions, nowMs).map(({ alert, endMs }) => until(endMs)(alert)),
+    ...message.firing.map(until(nowMs + lifetimeMs)),
+  ];
+}
+
+/**
+ * Returns the resolutions that Alertmanager gets with these changes. It ignores an end that is in its own future, so
+ * each is repeated for five minutes, unless the alert fires again.
+ *
+ * @see github.com/prometheus/alertmanager, docs/alerts_api.md
+ */
+export function resolutionsAfter(
+  { ended, replaced, firing }: AlertChanges,
+  earlier: readonly Resolution[],
+  nowMs: number,
+): readonly Resolution[] {
+  // Labels identify an alert, so a new severity makes it another one.
+  const keyOf = ({ id, severity }: Alert): string => `${severity} ${id}`;
+  const open = new Set(firing.map(keyOf));
+  return [...earlier, ...[...ended, ...replaced].map((alert) => ({ alert, endMs: nowMs }))].filter(
+    ({ alert, endMs }) => !open.has(keyOf(alert)) && nowMs - endMs <= resolutionRepeatMs,
   );
-  return [...[...message.ended, ...relabeled].map(until(nowMs)), ...message.firing.map(until(nowMs + lifetimeMs))];
 }
