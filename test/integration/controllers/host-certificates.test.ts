@@ -1,6 +1,7 @@
 /** Tests certificates for Ingress hosts against the real API server. A test function replaces the ACME server. */
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
+import { AcmeError } from "#features/ingress/acme/protocol.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import type { Draft } from "#api/index.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
@@ -66,7 +67,11 @@ test("when HTTP-01 fails, TLS-ALPN-01 is tried; meanwhile, other hosts get clust
   const addresses = [{ type: "InternalIP", address: "10.0.0.1" }];
   const status = { addresses, conditions: [{ type: "Ready", status: "True" }] };
   await client.create(resources.nodes, { metadata: { name: "n1" }, status });
-  const patch = { metadata: { annotations: { "kubun.dev/acme-email": "a@b.test" } } };
+  const patch = {
+    metadata: {
+      annotations: { "kubun.dev/acme-email": "a@b.test", "kubun.dev/acme-server": "https://ca.test/directory" },
+    },
+  };
   await client.patch(resources.ingressClasses, { name: "kubun" }, patch, { type: "merge" });
   await client.create(resources.ingresses, ingress("a", "a.test"));
   expect((await cluster.event("CertificateFailed")).message).toEndWith("(http-01): port 80 is closed");
@@ -109,7 +114,11 @@ test("a tenant cannot get a wildcard certificate for another namespace's host by
     },
   );
   const { client } = cluster;
-  const patch = { metadata: { annotations: { "kubun.dev/acme-email": "a@b.test" } } };
+  const patch = {
+    metadata: {
+      annotations: { "kubun.dev/acme-email": "a@b.test", "kubun.dev/acme-server": "https://ca.test/directory" },
+    },
+  };
   await client.patch(resources.ingressClasses, { name: "kubun" }, patch, { type: "merge" });
   await client.create(resources.ingresses, ingress("shop", "shop.example.test"));
   await cluster.signed("shop.example.test", "acme");
@@ -173,4 +182,24 @@ test.each(["new", "unconstrained"])("the %s Ingress CA is valid only for private
   const listed = await issued(bank, "cluster");
   const { cert: second } = await read(caName);
   expect([verifies(second, listed), verifies(second, local), verifies(first, listed)]).toEqual([true, true, false]);
+});
+
+test("a challenge that the server does not offer costs no attempt", async () => {
+  const tried: string[] = [];
+  await using cluster = await start(async (_acme, _account, _hosts, { type }) => {
+    if (tried.push(type) === 1) throw new Error("the DNS record is missing");
+    if (type === "tls-alpn-01") throw new AcmeError("unsupported", "the server does not offer tls-alpn-01");
+    return { cert: "certificate", key: "key", notAfterMs: Date.now() + 6 * 86_400_000 };
+  });
+  const patch = { metadata: { annotations: { "kubun.dev/acme-email": "a@b.test" } } };
+  await cluster.client.patch(resources.ingressClasses, { name: "kubun" }, patch, { type: "merge" });
+  await cluster.client.create(resources.ingresses, ingress("a", "a.example.com"));
+  await cluster.signed("a.example.com", "acme");
+  expect(tried).toEqual(["http-01", "tls-alpn-01", "http-01"]);
+  expect((await cluster.event("CertificateFailed")).message).toContain("the DNS record is missing");
+  expect(
+    [...cluster.informers.informer(resources.events).list()].filter(({ message }) =>
+      message?.includes("does not offer"),
+    ),
+  ).toEqual([]);
 });

@@ -25,7 +25,7 @@ interface Head {
 }
 
 /** A fake ACME server that checks signatures, URLs and nonces. `isValid` controls whether host validation succeeds. */
-function acmeServer({ isValid = true, lostNonces = 0, retryAfter = "", isRateLimited = false } = {}) {
+function acmeServer({ isValid = true, lostNonces = 0, retryAfter = "", isRateLimited = false, slowPolls = 1 } = {}) {
   let nonces = 0;
   let lost = lostNonces;
   let account: AccountKey | undefined;
@@ -52,7 +52,13 @@ function acmeServer({ isValid = true, lostNonces = 0, retryAfter = "", isRateLim
   const routes: Record<string, () => Response> = {
     "/account": () => answer({}, { status: 201, headers: { location: `${server}/account/1` } }),
     "/order": () => answer(order("pending"), { status: 201, headers: { location: `${server}/order/1` } }),
-    "/order/1": () => answer(order(polls++ === 0 ? "processing" : "valid")),
+    // ZeroSSL's gateway times out while it signs (github.com/zerossl/zerossl, issues 8 and 9).
+    "/order/1": () =>
+      polls++ >= slowPolls
+        ? answer(order("valid"))
+        : polls === 2
+          ? answer("<html>", { status: 504 })
+          : answer(order("processing")),
     "/authz": () => {
       const status = requests.includes("/challenge") ? (isValid ? "valid" : "invalid") : "pending";
       const error = status === "invalid" ? { error: { type: "urn:x:connection", detail: "connection refused" } } : {};
@@ -94,7 +100,8 @@ function acmeServer({ isValid = true, lostNonces = 0, retryAfter = "", isRateLim
 async function order(given: Parameters<typeof acmeServer>[0] = {}) {
   const { send, requests } = acmeServer(given);
   const accountKey = await createAccountKey();
-  const clock = { ...impatient, after: mock(impatient.after) };
+  const after = mock(impatient.after);
+  const clock = { ...impatient, after, monotonicMs: () => (given.slowPolls ? after.mock.calls.length * 2_000 : 0) };
   const client = new AcmeClient({
     directory: `${server}/directory`,
     email: "a@b.test",
@@ -123,6 +130,10 @@ describe("an ACME order", () => {
       "/certificate",
     ];
     expect(requests).toEqual(steps);
+  });
+
+  test("waits eleven minutes for the signature, despite a gateway's timeout", async () => {
+    expect(await (await order({ slowPolls: 330 })).result).toBe("PEM");
   });
 
   test("retries requests after a badNonce error", async () => {

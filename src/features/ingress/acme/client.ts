@@ -54,7 +54,9 @@ export interface TxtRecord {
 
 const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 const pollMs = 2_000;
-const pollMsMax = 120_000;
+const validationMsMax = 120_000;
+/** ZeroSSL can take eleven minutes to sign. */
+const signingMsMax = 15 * 60_000;
 /** A wrong `Retry-After` must not delay a renewal until the certificate expires. */
 const retryAfterMsMax = 24 * 3_600_000;
 const attemptsMax = 4;
@@ -143,7 +145,11 @@ export class AcmeClient {
     const created = await this.#post<Order>(newOrder, { identifiers });
     await this.#authorizeAll(created.body.authorizations, challenge);
     await this.#post<Order>(created.body.finalize, { csr: base64url(request) });
-    const order = await this.#poll<Order>(created.location, ({ status }) => status === "valid" || status === "invalid");
+    const order = await this.#poll<Order>(
+      created.location,
+      signingMsMax,
+      ({ status }) => status === "valid" || status === "invalid",
+    );
     if (order.certificate === undefined) throw problem(order.error, "the order failed");
     return (await this.#postText(order.certificate, undefined)).body;
   }
@@ -203,21 +209,29 @@ export class AcmeClient {
   async #authorize({ url, host, challenge }: Pending, chosen: AcmeChallenge): Promise<void> {
     if (chosen.type === "tls-alpn-01") await chosen.prepare(host, challenge.token);
     await this.#post(challenge.url, {});
-    const done = await this.#poll<Authorization>(url, ({ status }) => status !== "pending" && status !== "processing");
+    const done = await this.#poll<Authorization>(
+      url,
+      validationMsMax,
+      ({ status }) => status !== "pending" && status !== "processing",
+    );
     if (done.status === "valid") return;
     const failed = done.challenges.find(({ error }) => error !== undefined);
     throw problem(failed?.error, `${host} could not be validated`);
   }
 
-  async #poll<T>(url: string, isDone: (body: T) => boolean): Promise<T> {
+  async #poll<T>(url: string, pollMsMax: number, isDone: (body: T) => boolean): Promise<T> {
     const { clock } = this.#options;
     for (const endMs = clock.monotonicMs() + pollMsMax; ;) {
-      const { body, retryAfterMs } = await this.#post<T>(url, undefined);
-      if (isDone(body)) return body;
+      const { body, retryAfterMs } = await this.#post<T>(url, undefined).catch((error: unknown) =>
+        error instanceof AcmeError && error.type === "serverInternal"
+          ? { body: undefined, retryAfterMs: error.retryAfterMs }
+          : Promise.reject(error),
+      );
+      if (body !== undefined && isDone(body)) return body;
       const leftMs = endMs - clock.monotonicMs();
       if (leftMs <= 0)
         throw new AcmeError("timeout", `the ACME server did not finish within ${pollMsMax / 1000} seconds`);
-      await sleep(clock, Math.min(Math.max(pollMs, retryAfterMs), leftMs));
+      await sleep(clock, Math.min(Math.max(pollMs, retryAfterMs), validationMsMax, leftMs));
     }
   }
 
@@ -248,7 +262,8 @@ export class AcmeClient {
       const body = await response.text();
       const retryAfterMs = this.#retryAfterMs(response);
       if (response.ok) return { body, location: response.headers.get("location") ?? "", retryAfterMs };
-      const error = problem(parsed(body), `HTTP ${response.status}`, retryAfterMs);
+      const otherwise = response.status >= 500 ? { type: "serverInternal" } : undefined;
+      const error = problem(parsed(body) ?? otherwise, `HTTP ${response.status}`, retryAfterMs);
       // Servers may expire nonces. The error response carries a fresh nonce (RFC 8555 §6.5).
       if (error.type !== "badNonce" || attempt === attemptsMax) throw error;
     }

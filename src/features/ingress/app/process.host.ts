@@ -58,7 +58,7 @@ export const ingressProcess = defineHostComponent({
   health: subprocessHealth,
 });
 
-const inheritedVariables = ["NODE_EXTRA_CA_CERTS", "TZ"] as const;
+const inheritedVariables = ["NODE_EXTRA_CA_CERTS", "SSL_CERT_FILE", "SSL_CERT_DIR", "TZ"] as const;
 
 const pick = <T extends object, Key extends keyof T>(object: T, keys: readonly Key[]) =>
   Object.fromEntries(keys.map((key) => [key, object[key]])) as Pick<T, Key>;

@@ -54,6 +54,7 @@ export function readProxySettings({ metadata }: Draft<IngressClass>): ProxySetti
   for (const name of ["acme-email", "acme-server", "acme-thumbprint", "acme-tls-challenge"] as const) {
     given.own(name, values.text);
   }
+  given.own("acme-private-names", values.flag);
   const settings = {
     otherClasses: given.own("class-aliases", values.listOf(values.objectName)) ?? [],
     trustedProxies: given.own("trusted-proxies", values.networks) ?? [],

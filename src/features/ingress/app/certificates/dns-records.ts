@@ -1,7 +1,7 @@
 /** Creates and deletes DNS-01 TXT records (RFC 8555 §8.4) through each zone's provider. */
 import { connect } from "node:net";
 import { errorMessage, sleep, type World } from "#lib/base/index.ts";
-import { fetchOutside, runProgram } from "#lib/base/io.ts";
+import { describeRefusal, fetchOutside, runProgram } from "#lib/base/io.ts";
 import type { TxtRecord } from "../../acme/index.ts";
 import { encodeTxtUpdate, dnsUpdateErrorOf, lengthPrefixed } from "../../acme/io.ts";
 import type { DnsProvider, DnsZone } from "./acme-dns-file.ts";
@@ -11,7 +11,6 @@ type Provider<Type> = Extract<DnsProvider, { type: Type }>;
 type Remove = () => Promise<unknown>;
 
 const stepMsMax = 60_000;
-const detailLengthMax = 300;
 
 /** `name` is a host, a wildcard or a record name. */
 export const findDnsZone = (zones: readonly DnsZone[], name: string): DnsZone | undefined =>
@@ -127,10 +126,8 @@ async function call(
     body: body ? JSON.stringify(body) : null,
     signal: AbortSignal.timeout(stepMsMax),
   });
-  const text = await response.text();
-  if (!response.ok)
-    throw new Error(`${new URL(url).host} returned ${response.status}: ${text.slice(0, detailLengthMax)}`);
-  return text;
+  if (!response.ok) throw new Error(`${new URL(url).host} returned ${await describeRefusal(response)}`);
+  return response.text();
 }
 
 /** The command's stderr goes to the server log, which tenants cannot read. */

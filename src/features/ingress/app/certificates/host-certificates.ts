@@ -5,16 +5,16 @@ import type { Clock, World } from "#lib/base/index.ts";
 import { fetchOutside } from "#lib/base/io.ts";
 import { constrainCa, createCa, createSigningRequest, issueCertificate } from "#lib/pki/index.ts";
 import { type AccountKey, AcmeClient, createAccountKey, thumbprintOf } from "../../acme/index.ts";
-import type {
-  AcmeSettings,
-  CertificatePair,
-  HostCertificateIssuer,
-  IssuedCertificate,
+import {
+  orderedHostsOf,
+  type AcmeSettings,
+  type CertificatePair,
+  type HostCertificateIssuer,
+  type IssuedCertificate,
 } from "../../controllers/ingress/host-certificates.ts";
 import type { DnsZone } from "./acme-dns-file.ts";
 import { type IngressPorts, isChallengeServed } from "./challenge-check.ts";
 import { publishTxtRecords, findDnsZone } from "./dns-records.ts";
-import { wildcardOf } from "../../api/routing/index.ts";
 
 const caValidDays = 3_650;
 /** Browsers reject certificates that are valid for more than 398 days. */
@@ -82,8 +82,7 @@ export function hostCertificateIssuer(
     thumbprint: (account) => thumbprintOf(accountOf(account)),
     isAnswered: ({ name, address }, probe) => isChallengeServed(own, name === own.name ? own.address : address, probe),
     async order(acme, account, all, challenge) {
-      // Let's Encrypt refuses a name that a wildcard of the same order covers.
-      const hosts = all.filter((host) => host.startsWith("*") || !all.includes(wildcardOf(host)));
+      const hosts = orderedHostsOf(all);
       const client = createAcmeClient(clock, acme, account);
       const { key, request } = await createSigningRequest(hosts);
       return issued(await client.order(hosts, request, challenge), key);

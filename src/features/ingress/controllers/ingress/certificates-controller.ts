@@ -29,6 +29,7 @@ import {
   writeCertificate,
 } from "./certificate-secrets.ts";
 import {
+  acmeRetryMs,
   type AcmeSettings,
   acmeSettings,
   certificateAnnotations,
@@ -54,13 +55,6 @@ const periodMs = 3_600_000;
 const soonMs = 10_000;
 /** Maximum number of nodes to self-check. The remaining nodes see a challenge at about the same time. */
 const askedNodesMax = 100;
-/**
- * Retry delays after failed orders. Retries rotate through the challenge types, and early attempts often fail because
- * the DNS entry is too new. Let's Encrypt allows five failures per host and hour.
- */
-const failureMs = [0, 120_000, 480_000, 1_800_000, 3_600_000] as const;
-/** After two days of failures, the delay is a day, because Let's Encrypt pauses a name after 1,152 of them in a row. */
-const patience = { failures: 50, thenMs: 24 * 3_600_000 } as const;
 /** A round is short, so that one namespace's many hosts do not delay another's new one. */
 const signaturesPerRoundMax = 100;
 
@@ -162,6 +156,7 @@ class Certificates {
       owner,
       owners,
       acmeServer: acme?.server,
+      signsPrivateNames: acme?.signsPrivateNames,
       caDomains: caDomainsOf(this.#routing.classes),
       dnsBlockerOf: (host, namespace) => options.hostCertificates!.dnsBlockerOf(host, namespace),
       nowMs: world.clock.now(),
@@ -210,7 +205,15 @@ class Certificates {
     const challenges = challengesFor({ hasZones, hasWildcard: hosts.some(isWildcard) });
     const challenge = challenges[failures % challenges.length]!;
     const nodes = [...this.#nodes.list()].filter(isLoadBalancerNode).slice(0, askedNodesMax).flatMap(askedNode);
-    const sign = () => orderCertificate(this.#context, { issuer: by, acme, hosts, challenge, nodes });
+    const order = (type: typeof challenge) =>
+      orderCertificate(this.#context, { issuer: by, acme, hosts, challenge: type, nodes });
+    // ZeroSSL offers no TLS-ALPN-01, and that error would hide why the first challenge fails.
+    const sign = () =>
+      order(challenge).catch((error: unknown) =>
+        error instanceof AcmeError && error.type === "unsupported" && challenge !== challenges[0]
+          ? order(challenges[0]!)
+          : Promise.reject(error),
+      );
     const signer = URL.parse(acme.server)?.host ?? acme.server;
     return this.#issue(need, { issuer: "acme", server: acme.server, signer, remark: ` (${challenge})`, sign });
   }
@@ -245,9 +248,7 @@ class Certificates {
     } catch (error) {
       const count = failures.get(key)?.count ?? 0;
       const delayMs =
-        issuer === "acme"
-          ? (failureMs[count] ?? (count < patience.failures ? failureMs[4] : patience.thenMs))
-          : backoffMs({ initialMs: 1_000, maxMs: periodMs }, count, world.random);
+        issuer === "acme" ? acmeRetryMs(count) : backoffMs({ initialMs: 1_000, maxMs: periodMs }, count, world.random);
       const retryAfterMs = error instanceof AcmeError ? error.retryAfterMs : 0;
       failures.set(key, { count: count + 1, retryAtMs: world.clock.now() + Math.max(delayMs, retryAfterMs) });
       const message = `no certificate for ${names} from ${signer}${issuer === "acme" ? remark : ""}: ${errorMessage(error)}`;

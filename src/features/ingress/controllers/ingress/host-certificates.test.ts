@@ -7,10 +7,12 @@ import {
   type HostCertificateInput,
   letsEncryptDirectoryUrl,
   requiredCertificates,
+  acmeRetryMs,
+  orderedHostsOf,
   renewalTimeMs,
 } from "./host-certificates.ts";
 
-const ownCa = "https://ca.example/dir";
+const ownCa = "https://ca.internal/dir";
 const nowMs = Date.parse("2026-06-01T00:00:00Z");
 const named = (...hosts: string[]): RouteCertificate => ({
   owner: "Ingress n/web",
@@ -120,6 +122,7 @@ test("an email address enables Let's Encrypt", () => {
   expect(acmeSettings({ annotations: { [certificateAnnotations.email]: "a@b" } })).toEqual({
     email: "a@b",
     server: letsEncryptDirectoryUrl,
+    signsPrivateNames: false,
   });
 });
 
@@ -138,4 +141,31 @@ test("a private name never goes to a public CA", () => {
   expect(needs([implicit("a.test")], secret, input)).toEqual([]);
   expect(needs([implicit("a.example")], secret, input)).toEqual(["a.example acme"]);
   expect(needs([named("a.example", "a.test")], secret, input)[0]).toContain("no public CA signs for a.test");
+});
+
+test("another server gets a private name only on request, or if it has signed that name before", () => {
+  const issuerOf = (host: string, made: "cluster" | "acme", input: Partial<HostCertificateInput> = {}) => {
+    const secret = madeBy(made, "2026-06-02T00:00:00Z", host);
+    return needs([implicit(host)], secret, { acmeServer: "https://ca.example/dir", ...input })[0]!.split(" ")[1];
+  };
+  expect([
+    issuerOf("wiki.home.arpa", "cluster"),
+    issuerOf("wiki.home.arpa", "cluster", { acmeServer: "https://127.0.0.1:14000/dir" }),
+    issuerOf("a.test", "cluster"),
+    issuerOf("wiki.localhost", "cluster", { signsPrivateNames: true }),
+    issuerOf("wiki.home.arpa", "acme", { acmeServer: letsEncryptDirectoryUrl }),
+  ]).toEqual(Array(5).fill("cluster"));
+  expect(issuerOf("wiki.home.arpa", "cluster", { signsPrivateNames: true })).toBe("acme");
+  expect(issuerOf("wiki.home.arpa", "acme")).toBe("acme");
+});
+
+test("an order leaves out the names that its wildcard covers", () => {
+  const kept = ["*.example.com", "example.com", "a.b.example.com"];
+  expect(orderedHostsOf([...kept, "www.example.com"])).toEqual(kept);
+});
+
+test("a host that fails for two years stays below the 1,152 failures at which Let's Encrypt pauses it", () => {
+  const delaysMs = Array.from({ length: 1_151 }, (_, failures) => acmeRetryMs(failures));
+  expect(delaysMs.reduce((sum, each) => sum + each)).toBeGreaterThan(730 * 86_400_000);
+  expect(Math.max(...delaysMs.slice(0, 48))).toBe(3_600_000);
 });

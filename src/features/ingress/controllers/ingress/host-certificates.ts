@@ -1,5 +1,6 @@
 /** Determines which host certificates are missing or due for renewal. Pure. */
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
+import { isPrivateIp, isIp, isLoopbackIp } from "#lib/base/index.ts";
 import type { AcmeChallenge, ExternalAccount, TxtRecord } from "../../acme/index.ts";
 import {
   challengeAnnotation,
@@ -69,6 +70,8 @@ export interface AcmeSettings {
   readonly email: string;
   /** The ACME directory URL. */
   readonly server: string;
+  /** Whether the administrator has said that the server signs for private names. */
+  readonly signsPrivateNames?: boolean;
   readonly externalAccount?: ExternalAccount | undefined;
   /** The thumbprint that is currently published to the nodes. */
   readonly thumbprint?: string | undefined;
@@ -79,6 +82,7 @@ export const certificateAnnotations = {
   /** Setting this annotation on the IngressClass `kubun` enables ACME. */
   email: "kubun.dev/acme-email",
   server: "kubun.dev/acme-server",
+  privateNames: "kubun.dev/acme-private-names",
   thumbprint: thumbprintAnnotation,
   challenge: challengeAnnotation,
   /** Marks the Secrets that this controller manages. */
@@ -108,6 +112,7 @@ export function acmeSettings({ annotations: given = {} }: ObjectMeta): AcmeSetti
     : {
         email,
         server: given[certificateAnnotations.server] ?? letsEncryptDirectoryUrl,
+        signsPrivateNames: given[certificateAnnotations.privateNames] === "true",
         thumbprint: given[certificateAnnotations.thumbprint],
       };
 }
@@ -119,6 +124,7 @@ export interface HostCertificateInput {
   readonly owners: HostOwners;
   /** The directory URL, if ACME is enabled. */
   readonly acmeServer: string | undefined;
+  readonly signsPrivateNames?: boolean | undefined;
   readonly caDomains: readonly string[];
   readonly dnsBlockerOf: HostCertificateIssuer["dnsBlockerOf"];
   /** Returns the metadata of the Ingress or Gateway. */
@@ -133,8 +139,6 @@ export interface RequiredCertificate {
   readonly blocker?: string | undefined;
 }
 
-/** Any other ACME server may be the user's own, which signs for private names. */
-const publicCaDomains = ["letsencrypt.org", "zerossl.com", "pki.goog", "ssl.com", "actalis.com"];
 const dayMs = 86_400_000;
 const renewBeforeMs = 30 * dayMs;
 /**
@@ -168,7 +172,6 @@ export function challengesFor({
  */
 export function requiredCertificates(input: HostCertificateInput): readonly RequiredCertificate[] {
   const { certificates, acmeServer, owners, dnsBlockerOf } = input;
-  const isPublicCa = isInDomains(URL.parse(acmeServer ?? "")?.hostname ?? "", publicCaDomains);
   const named = Map.groupBy(
     certificates
       .filter(({ isImplicit }) => !isImplicit)
@@ -186,7 +189,7 @@ export function requiredCertificates(input: HostCertificateInput): readonly Requ
     if (seen.has(key) || hosts.includes("") || (isImplicit && !isOfGateway && hosts.every(isCovered))) return [];
     seen.add(key);
     const wildcards = hosts.filter(isWildcard);
-    const unsignable = hosts.filter((host) => isPublicCa && isInDomains(host, privateDomains));
+    const unsignable = hosts.filter((host) => !mayOrder(host, input.secret(key), input));
     const hasAcme = acmeServer !== undefined && unsignable.length < hosts.length;
     const issuer: Issuer = hasAcme ? "acme" : "cluster";
     if (!isNeeded(certificate, hasAcme ? issuer : clusterIssuerOf(certificate, input.caDomains), input)) return [];
@@ -199,6 +202,21 @@ export function requiredCertificates(input: HostCertificateInput): readonly Requ
       isOrdered && unsignable[0] && `no public CA signs for ${unsignable[0]}; give it its own entry under tls`;
     return [{ certificate, issuer, blocker: mixed || blockers.find(Boolean) }];
   });
+}
+
+/** A private name goes only to a server that is known to sign it. */
+function mayOrder(host: string, secret: ObjectMeta | undefined, input: HostCertificateInput): boolean {
+  const { acmeServer = "", signsPrivateNames } = input;
+  if (!isInDomains(host, privateDomains)) return true;
+  const name = URL.parse(acmeServer)?.hostname.replaceAll(/[[\]]/g, "") ?? "";
+  if (isInDomains(name, ["letsencrypt.org"])) return false;
+  const { issuer, hosts, server } = certificateAnnotations;
+  const made = secret?.annotations ?? {};
+  if (made[issuer] === "acme" && made[hosts]?.split(",").includes(host) && (made[server] ?? acmeServer) === acmeServer)
+    return true;
+  if (isInDomains(host, ["localhost"])) return false;
+  const isPrivateServer = isIp(name) ? isLoopbackIp(name) || isPrivateIp(name) : isInDomains(name, privateDomains);
+  return signsPrivateNames === true || (isPrivateServer && isInDomains(host, ["test"]));
 }
 
 /** If a wildcard certificate would cover other namespaces' hosts, issuing it requires an administrator's consent. */
@@ -235,3 +253,19 @@ function isNeeded(certificate: RouteCertificate, issuer: RecordedIssuer, input: 
   if (issuer === "acme" && server !== input.acmeServer) return true;
   return !isComplete || made[certificateAnnotations.issuer] !== issuer || !(renewAtMs > nowMs);
 }
+
+/**
+ * Retry delays after failed orders. Retries rotate through the challenge types, and early attempts often fail because
+ * the DNS entry is too new. Let's Encrypt allows five failures per host and hour.
+ */
+const failureMs = [0, 120_000, 480_000, 1_800_000, 3_600_000] as const;
+/** After two days of failures, the delay is a day, because Let's Encrypt pauses a name after 1,152 of them in a row. */
+const patience = { failures: 50, thenMs: 24 * 3_600_000 } as const;
+
+/** @param failures the consecutive failures before the last one */
+export const acmeRetryMs = (failures: number): number =>
+  failureMs[failures] ?? (failures < patience.failures ? failureMs[4] : patience.thenMs);
+
+/** Let's Encrypt refuses a name that a wildcard of the same order covers (`wildcardOverlap` in Boulder's ra/ra.go). */
+export const orderedHostsOf = (hosts: readonly string[]): readonly string[] =>
+  hosts.filter((host) => isWildcard(host) || !hosts.includes(wildcardOf(host)));

@@ -181,7 +181,7 @@ export const classAnnotations: AnnotationTables = {
     protecting(
       "class-aliases trusted-proxies proxy-protocol-trusted-cidrs yield-ports-to gateway-ports ca-domains hsts compression",
     ),
-    honored("acme-email acme-server acme-thumbprint acme-tls-challenge floating-address"),
+    honored("acme-email acme-server acme-private-names acme-thumbprint acme-tls-challenge floating-address"),
   ],
 };
 
