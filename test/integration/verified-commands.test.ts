@@ -182,6 +182,14 @@ describe("removing images", () => {
     expect(await prune("Failed")).toEqual(outcome(0, "removed 1 image", "DELETE tag", "DELETE digest"));
   });
 
+  test("prune works right after up -d, whose release has recorded its images", async () => {
+    const status = { phase: "Deploying", hasStarted: true };
+    const request = { metadata: { namespace: "shop", uid: "1" }, spec: { application: "compose-shop" }, status };
+    const prune = (...lists: object[]) => run("image prune --all -n shop", { ...tagged, "GET releaserequests": lists });
+    expect(await prune(...listOf(request))).toEqual(outcome(0, "removed 1 image", "DELETE tag", "DELETE digest"));
+    expect(await prune(...listOf(), ...listOf(request))).toEqual(outcome(1, "running deployment"));
+  });
+
   test.each([pinned, id])("rm %s needs --force while a release refers to the image", async (image) => {
     const metadata = { namespace: "shop", name: "v1", annotations: { [retainedImagesAnnotation]: `${tag}@${digest}` } };
     const script = { "GET shop": listOf(imageOf("digest", pinned)), "GET configmaps": listOf({ metadata }) };

@@ -8,7 +8,7 @@ import { isIp, splitHostPort } from "#lib/base/index.ts";
 import { Agent as PlainAgent, type IncomingMessage, request as plainRequest, type RequestOptions } from "node:http";
 import { Agent, request as httpsRequest } from "node:https";
 import { Readable } from "node:stream";
-import * as tls from "node:tls";
+import { hostCaCertificates, proxyFor } from "#lib/base/io.ts";
 import { formatHead } from "#lib/http/http1/index.ts";
 import type { Tunnel } from "../types.ts";
 import type { OutboundTarget } from "./target.ts";
@@ -59,8 +59,16 @@ export interface Transport {
 /** Maximum number of idle connections per address. */
 const idlePerAddressMax = 64;
 const connections = { keepAlive: true, maxFreeSockets: idlePerAddressMax };
-const agent = new Agent(connections);
-const plainAgent = new PlainAgent(connections);
+/** By protocol and proxy. */
+const agents = new Map<string, PlainAgent>();
+
+/** Only a server that is named by its URL is outside the cluster, and uses the host's proxy. */
+function agentOf({ target, trust, socketPath }: OutboundRequest): PlainAgent {
+  const protocol = trust ? "https" : "http";
+  const proxy = target.isOutside && !socketPath ? proxyFor(new URL(`${protocol}://${target.host}`)) : undefined;
+  const options = { ...connections, ...(proxy && { proxyEnv: { [`${protocol}_proxy`]: proxy } }) };
+  return agents.getOrInsertComputed(`${protocol} ${proxy}`, () => new (trust ? Agent : PlainAgent)(options));
+}
 
 export const httpTransport: Transport = {
   send(request) {
@@ -74,7 +82,8 @@ export const httpTransport: Transport = {
       // As in Go, every certificate in a bundle is trusted, even if it is not a root CA. envtest relies on this: it
       // puts the webhook server's own certificate in the bundle.
       ...(trust?.caBundle ? { allowPartialTrustChain: true } : {}),
-      ...(trust ? { agent, ...tlsOf(trust) } : { agent: plainAgent }),
+      agent: agentOf(request),
+      ...(trust && tlsOf(trust)),
       // SNI allows only hostnames. The certificate is still verified for an IP address.
       ...(!trust || isIp(target.serverName) ? {} : { servername: target.serverName }),
       headers: {
@@ -140,15 +149,6 @@ function responseOf(message: IncomingMessage): Response {
 }
 
 function tlsOf({ caBundle, isInsecure, client }: Trust) {
-  const ca = caBundle ? Buffer.from(caBundle, "base64").toString("latin1") : systemCas();
+  const ca = caBundle ? Buffer.from(caBundle, "base64").toString("latin1") : [...hostCaCertificates()];
   return { ca, cert: client?.cert, key: client?.key, ...(isInsecure ? { rejectUnauthorized: false } : {}) };
-}
-
-let authorities: string[] | undefined;
-
-/** Falls back to the CAs built into the binary if the system has none. */
-function systemCas(): string[] {
-  if (authorities !== undefined) return authorities;
-  const ofSystem = tls.getCACertificates("system");
-  return (authorities = ofSystem.length > 0 ? ofSystem : tls.getCACertificates("default"));
 }

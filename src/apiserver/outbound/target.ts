@@ -28,6 +28,8 @@ export interface OutboundTarget {
   /** The addresses are endpoints of this Service, or belong to this node or its pods. A URL has neither. */
   readonly service?: { readonly namespace: string; readonly name: string };
   readonly nodeName?: string | undefined;
+  /** Set for a URL. */
+  readonly isOutside?: true;
 }
 
 export interface ServiceResolver {
@@ -47,7 +49,7 @@ export function outboundTargetOf({ url, service }: ClientConfig): OutboundTarget
   const { host, hostname, pathname } = new URL(url ?? "");
   // envtest writes `https://host:port//path`, and upstream's client removes the second slash.
   const path = pathname.replace(/^\/+/, "/");
-  return { host, serverName: hostname.replace(/^\[|\]$/g, ""), path: path === "/" ? "" : path };
+  return { host, serverName: hostname.replace(/^\[|\]$/g, ""), path: path === "/" ? "" : path, isOutside: true };
 }
 
 /** Returns at least one `host:port`; all are equivalent. Throws an Error when there is none. */

@@ -4,6 +4,7 @@
  */
 import { chmodSync, copyFileSync, existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { download } from "#lib/base/io.ts";
 import type { Binary } from "#cluster/upgrade/index.ts";
 import { architectureOfFile, sha256OfFile } from "#cluster/upgrade/io.ts";
 import { errorMessage } from "#lib/base/index.ts";
@@ -85,7 +86,7 @@ async function checkSums(base: string, sums: Buffer, options: ReleaseOptions): P
 /** Returns undefined if the file does not exist. */
 async function readSmallFile(source: string, options: ReleaseOptions): Promise<Buffer | undefined> {
   if (!isUrl(source)) return existsSync(source) ? readFileSync(source) : undefined;
-  const response = await download(source, options.signal);
+  const response = await openDownload(source, options.signal);
   return response.ok ? Buffer.concat(await Array.fromAsync(bodyOf(response, sumsBytesMax))) : undefined;
 }
 
@@ -114,7 +115,7 @@ async function take(source: string, expected: string | undefined, options: Relea
 }
 
 async function save(url: string, path: string, { signal, onProgress }: ReleaseOptions): Promise<void> {
-  const response = await download(url, signal);
+  const response = await openDownload(url, signal);
   if (!response.ok) throw new UsageError(`${url} cannot be downloaded: HTTP ${response.status}`);
   const file = Bun.file(path).writer();
   let bytes = 0;
@@ -136,8 +137,8 @@ async function* bodyOf({ body, url }: Response, bytesMax: number): AsyncIterable
   }
 }
 
-const download = (url: string, signal: AbortSignal): Promise<Response> =>
-  fetch(url, { signal }).catch((error: unknown) => {
+const openDownload = (url: string, signal: AbortSignal): Promise<Response> =>
+  download(url, signal).catch((error: unknown) => {
     throw new UsageError(`${url} cannot be downloaded: ${errorMessage(error)}`, { cause: error });
   });
 

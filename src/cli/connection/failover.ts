@@ -7,7 +7,7 @@ import { createHttpsTransport } from "#api/client/io.ts";
 import { clusterIdHeader } from "#api/kubun/index.ts";
 import { probePort } from "#app/index.ts";
 import { type Cancel, type Clock, errorMessage, sleep, untilAborted } from "#lib/base/index.ts";
-import { isProxied, systemClock } from "#lib/base/io.ts";
+import { proxyFor, systemClock } from "#lib/base/io.ts";
 import { ConnectionError } from "../errors.ts";
 import { type Endpoint, toConnectionError, mayHaveReachedServer } from "./connection-errors.ts";
 import type { Upstream, WebSocketConnection } from "./connection.ts";
@@ -187,7 +187,7 @@ const connectMsMax = 3_200;
 /** A server behind an HTTP proxy cannot be probed, and counts as up. */
 async function isMachineUp(server: string): Promise<boolean> {
   const url = new URL(server);
-  if (isProxied(url)) return true;
+  if (proxyFor(url) !== undefined) return true;
   const port = Number(url.port || (url.protocol === "https:" ? 443 : 80));
   return (await probePort({ address: url.hostname.replaceAll(/[[\]]/g, ""), port }, connectMsMax)) !== "none";
 }

@@ -1,6 +1,7 @@
 /** Reads the files and URLs given as arguments. */
 import { readdirSync, type Stats, statSync } from "node:fs";
 import { join } from "node:path";
+import { download } from "#lib/base/io.ts";
 import { decodeText } from "#lib/base/index.ts";
 import { PathNotFoundError, UsageError } from "../errors.ts";
 import type { Files } from "../terminal/io.ts";
@@ -8,7 +9,7 @@ import type { Files } from "../terminal/io.ts";
 export const systemFiles: Files = {
   manifestsAt: async (path, isRecursive) => (isUrl(path) ? [path] : expandPath(path, isRecursive)),
   async readText(path, signal) {
-    return readStreamText(path, isUrl(path) ? await download(path, signal) : openFile(path));
+    return readStreamText(path, isUrl(path) ? await openDownload(path, signal) : openFile(path));
   },
   async filesAt(path) {
     if (!statOf(path).isDirectory()) return [path];
@@ -53,8 +54,8 @@ function statOf(path: string): Stats {
   return stat;
 }
 
-async function download(url: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
-  const response = await fetch(url, { signal }).catch((error: Error) => {
+async function openDownload(url: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
+  const response = await download(url, signal).catch((error: Error) => {
     throw new UsageError(`${url} cannot be read: ${error.message}; check the URL`, { cause: error });
   });
   if (response.ok) return response.body ?? new Blob([]).stream();

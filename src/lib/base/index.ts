@@ -80,6 +80,7 @@ export {
 export { internetChecksum } from "./net/checksum.ts";
 export * from "./net/egress.ts";
 export * from "./net/ip.ts";
+export * from "./net/rate-limit.ts";
 export { readText } from "./net/read-text.ts";
 export { canonicalDomain, parseResolvConf } from "./net/resolv-conf.ts";
 export { tlsCiphers } from "./net/tls-ciphers.ts";

@@ -24,8 +24,8 @@ export { directoryOwnerDigest, persistOwnerDigest } from "./os/owner.ts";
 export { readBounded, readUserBytes, readUserText } from "./os/user-file.ts";
 export { createTextLogger, type LogLevel };
 export { lookupAddresses } from "./net/lookup.ts";
-export { fetchOutside, hostCaCertificates } from "./net/fetch-outside.ts";
-export { isProxied, proxyOptionFor } from "./net/proxy-option.ts";
+export { describeRefusal, download, fetchOutside, hostCaCertificates } from "./net/fetch-outside.ts";
+export { outsideEnvironment, proxyFor, proxyOptionFor } from "./net/proxy-option.ts";
 export { type ListenAddress, reopenListener } from "./net/reopen-listener.ts";
 export { ProgramError, runProgram, watchProcessIdle } from "./os/run-program.ts";
 

@@ -81,6 +81,8 @@ class NodeAnnouncer implements Announcer {
   readonly #devices = new Map<string, NeighborDevice>();
   /** Liveness of the nodes for which this node is the deputy, keyed by node IP. */
   readonly #machines = new Map<string, HostLiveness>();
+  /** By this node's address and a device. */
+  readonly #isOnLink = new Map<string, boolean>();
   /** Failure messages of the Services whose address could not be announced, by Service key. */
   readonly #failed = new Map<string, string>();
   readonly #unsubscribe: () => void;
@@ -229,7 +231,15 @@ class NodeAnnouncer implements Announcer {
       if (asked.has(machine)) continue;
       asked.add(machine);
       watch.asked();
-      device.send(neighborProbeFor(machine, device.hardwareAddress), watch.hardwareAddress);
+      // A machine that is checking its address at boot would take a probe without a sender for a conflict (RFC 5227 §2.1.1).
+      const { nodes, nodeName, deviceFor } = this.#options;
+      const own = internalIpOf(nodes.get(nodeName), ipFamilyOf(ip));
+      const isOnLink = this.#isOnLink.getOrInsertComputed(
+        `${own} ${deviceKey}`,
+        () => own !== undefined && deviceFor(own) === deviceFor(ip),
+      );
+      const from = isOnLink ? own : undefined;
+      device.send(neighborProbeFor(machine, device.hardwareAddress, from), watch.hardwareAddress);
     }
     for (const machine of this.#machines.keys()) if (!asked.has(machine)) this.#machines.delete(machine);
   };

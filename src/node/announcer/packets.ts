@@ -22,12 +22,13 @@ export function gratuitousAnnouncement(address: string, hardwareAddress: Uint8Ar
   };
 }
 
-/** Builds a probe for the address. The sender address is unspecified, so no neighbor updates its cache. */
-export function neighborProbeFor(address: string, hardwareAddress: Uint8Array): NeighborPacket {
-  return {
-    ...gratuitousAnnouncement(address, hardwareAddress),
-    sender: { hardwareAddress, address: anyAddress[ipFamilyOf(address)] },
-  };
+/** Builds a probe for the address. Without `from`, the sender address is unspecified, so no neighbor updates its cache. */
+export function neighborProbeFor(
+  address: string,
+  hardwareAddress: Uint8Array,
+  from: string = anyAddress[ipFamilyOf(address)],
+): NeighborPacket {
+  return { ...gratuitousAnnouncement(address, hardwareAddress), sender: { hardwareAddress, address: from } };
 }
 
 export function neighborReplyTo({ sender, target }: NeighborPacket, hardwareAddress: Uint8Array): NeighborPacket {

@@ -126,6 +126,15 @@ test("after a key rotation, the old key's tokens are accepted only while they ar
   expect(world.pendingTimers).toBe(0);
 });
 
+test("a key that the issuer has withdrawn stops working within an hour", async () => {
+  const { world, review, served } = start();
+  const exp = Math.floor(world.clock.now() / 1000) + 7_200;
+  expect(await review(await sign({ exp }))).toEqual(ada);
+  served.keys = { keys: [otherJwk] };
+  await world.advance(3_600_000);
+  expect(await review(await sign({ exp }))).toBe("failed to verify signature: the issuer has no such key");
+});
+
 test("unknown key IDs trigger at most one JWKS fetch per second, and known key IDs none", async () => {
   const { world, review, requests } = start();
   await review(await sign());

@@ -1,6 +1,6 @@
 /**
  * Fetches one issuer's signing keys through its discovery document. Retries in the background until it has keys, and
- * refetches when a token is signed with an unknown key.
+ * refetches when a token is signed with an unknown key, or when the keys are an hour old.
  *
  * Only requests with this issuer's tokens ever wait, and never for longer than `waitMsMax`.
  */
@@ -17,6 +17,8 @@ import type { KeySet } from "./signature.ts";
 const answerWithinMs = 10_000;
 const waitMsMax = 5_000;
 const retryMs = 10_000;
+/** An issuer may withdraw a stolen key without signing with a new one. */
+const keyAgeMsMax = 3_600_000;
 /** Minimum interval between fetches, because an attacker can send tokens with unknown keys at no cost. */
 const pauseMs = 1_000;
 
@@ -45,7 +47,8 @@ export class IssuerKeys {
 
   /** Rejects with TokenError. */
   async verify(token: string, algorithms: readonly string[]): Promise<JwtClaims> {
-    const known = await this.#keys?.verify(token, algorithms);
+    const isFresh = this.#world.clock.monotonicMs() - this.#fetchedMs < keyAgeMsMax;
+    const known = isFresh ? await this.#keys?.verify(token, algorithms) : undefined;
     if (known !== undefined) return known;
     await this.#waitForKeys();
     if (this.#keys === undefined)

@@ -2,8 +2,16 @@
 import { isConditionTrue, nodeAddressOf, serverLabel } from "#api/index.ts";
 import { isRemoteNode, podNetworkAnnotation, serverNetworkPathsOf } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { type Cidr, cidrContainsIpString, cidrOf, formatCidr, ipFamilies, isLoopbackIp } from "#lib/base/index.ts";
-import { isPrivateIp, type MeshMember, parseNetworkRecord } from "#node/network/index.ts";
+import {
+  isPrivateIp,
+  type Cidr,
+  cidrContainsIpString,
+  cidrOf,
+  formatCidr,
+  ipFamilies,
+  isLoopbackIp,
+} from "#lib/base/index.ts";
+import { type MeshMember, parseNetworkRecord } from "#node/network/index.ts";
 
 /** Limited because other nodes send probes to these addresses. */
 const publicAddressesMax = 3;

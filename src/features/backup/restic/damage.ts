@@ -4,7 +4,8 @@ import type { CheckResult, DamagedFile } from "./types.ts";
 const damagePatterns = [
   /ciphertext verification failed|invalid data returned|nonce is invalid|wrong data returned/,
   /not found in (the )?(repository|index)|Unknown blob|blob <\S+> not found/,
-  /file is too short|ReadFull: (unexpected )?EOF|416 (Requested )?Range Not Satisfiable/,
+  /file is too short|restic-file-too-short|ReadFull(\(<\S+>\))?: (unexpected )?EOF/,
+  /416 (Requested )?Range Not Satisfiable|partial out of bounds read|requested range .{0,50}is not satisfiable/,
   /data\/[0-9a-f/]+(: no such file|> does not exist)/,
   // A key or the config file is malformed or missing.
   /Fatal: (Unmarshal|crypto\.KDF|only supported KDF)|config file has zero size|config cannot be loaded: .*too s/,
@@ -54,11 +55,18 @@ export const foundPathsIn = (findOutput: string): readonly string[] =>
 const readErrorPattern =
   /^(\/[^]*?): ((?:ciphertext |decrypting blob |nonce is |read blob |ReadFull|StreamPack|id \w+ not found).*)/;
 
-/** Returns the paths in the snapshot that `restic restore` could not read because of damage. */
-export function unreadablePathsIn(restoreOutput: string): readonly string[] {
+/** Returns the beginnings of the IDs of the packs that restic has failed to read. */
+export const unreadPacksIn = (output: string): readonly string[] => capturesOf(output, /^Load\(<data\/([0-9a-f]+)>/gm);
+
+/**
+ * Returns the paths in the snapshot that `restic restore` could not read because of damage.
+ *
+ * @param isEachMissing whether every pack that could not be read is known to be missing
+ */
+export function unreadablePathsIn(restoreOutput: string, isEachMissing = false): readonly string[] {
   return restoreOutput.split(/^ignoring error for /m).flatMap((report) => {
     const [, path, cause = ""] = readErrorPattern.exec(report) ?? [];
-    return path !== undefined && mentionsDamage(cause) ? [path] : [];
+    return path !== undefined && (isEachMissing || mentionsDamage(cause)) ? [path] : [];
   });
 }
 

@@ -1,7 +1,4 @@
-/**
- * Turns restic failures into actionable errors. Before restic 0.17 every failure exits with 1, so this matches stderr.
- * Pure.
- */
+/** Turns restic failures into actionable errors. Before restic 0.17 every failure exits with 1, so only stderr tells them apart. Pure. */
 import * as v from "valibot";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import { mentionsDamage } from "./damage.ts";
@@ -33,9 +30,17 @@ function textOfLine(line: string): string {
   return report?.message ?? report?.error?.message ?? line;
 }
 
-export function resticErrorOf(label: string, stderr: string): ResticError {
+/** @see github.com/restic/restic, cmd/restic/main.go */
+export const exitReasons: ReadonlyMap<number, FailureReason> = new Map([
+  [10, "NoRepository"],
+  [11, "Locked"],
+  [12, "WrongPassword"],
+]);
+
+/** Without a `known` reason, the text decides. */
+export function resticErrorOf(label: string, stderr: string, known?: FailureReason): ResticError {
   const output = stderr.split("\n").map(textOfLine).join("\n");
-  const reason = resticFailureReason(output);
+  const reason = known ?? resticFailureReason(output);
   return new ResticError(reason, `${label} ${explanationOf(reason, output)}`);
 }
 
@@ -64,7 +69,7 @@ function explanationOf(reason: FailureReason, output: string): string {
 function detailOf(output: string): string {
   const isNoise = /^\s|^(github\.com\/|main\.|runtime\.|golang\.org\/|Is there a repository|(rest|s3|sftp):|\/\S+$)/;
   const lines = output.split("\n").filter((line) => line !== "" && !isNoise.test(line));
-  const distinct = new Set(lines.map((line) => line.replace(/^Fatal: |returned error, retrying after \S+ /g, "")));
+  const distinct = new Set(lines.map((line) => line.replace(/^(Fatal: )+|returned error, retrying after \S+ /g, "")));
   const detail = [...distinct].join("; ").replaceAll(/\/\/[^/@\s]*@/g, "//");
   return detail.length > detailLengthMax ? `…${detail.slice(-detailLengthMax)}` : detail || "restic was killed";
 }

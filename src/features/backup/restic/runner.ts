@@ -9,7 +9,7 @@ import { type DiskReserve, errorMessage, isJsonObject, linesOf } from "#lib/base
 import { decodeJson } from "#lib/base/schema/index.ts";
 import { openWithoutSymlinks, pathsOnRemoteFileSystems, removeTreeSync, removeUnmounted } from "#lib/linux/io.ts";
 import type { Sandbox, SandboxPath } from "#lib/linux/index.ts";
-import { findDiskShortage, makeDirectorySync } from "#lib/base/io.ts";
+import { findDiskShortage, makeDirectorySync, outsideEnvironment } from "#lib/base/io.ts";
 import { removeDamagedCacheFiles } from "./cache.ts";
 import {
   damagedFilesIn,
@@ -18,8 +18,9 @@ import {
   parseFailedCheck,
   patternOfPath,
   unreadablePathsIn,
+  unreadPacksIn,
 } from "./damage.ts";
-import { resticErrorOf, resticInstallHint, resticFailureReason } from "./failures.ts";
+import { exitReasons, resticErrorOf, resticInstallHint, resticFailureReason } from "./failures.ts";
 import { resticInvocationOf } from "./invocation.ts";
 import { type NodeProxy, type NodeRoute, openNodeProxy } from "./node-proxy.ts";
 import { masterKeySchema, resticSnapshotSchema } from "./output.ts";
@@ -78,7 +79,7 @@ const lostPathsLengthMax = 1_000_000;
 const listBytesMax = 64 * 2 ** 20;
 /** Time after SIGINT for restic to remove its lock. */
 const stopMs = 5_000;
-const inheritedVariables = ["PATH", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "SSL_CERT_FILE", "SSH_AUTH_SOCK"];
+const inheritedVariables = ["PATH", "SSH_AUTH_SOCK"];
 
 /** Returns the path of the restic binary, or undefined if it is not installed. */
 export const findRestic = (): string | undefined =>
@@ -175,7 +176,7 @@ class ResticRepository implements OpenRepository {
       // restic gives up at the first blob that is not in the index, and does not name its file.
       const found = /Unknown blob/i.test(failure.output)
         ? await this.#findFilesWithoutBlobs(snapshotId)
-        : unreadablePathsIn(failure.output);
+        : unreadablePathsIn(failure.output, await this.#lacksUnreadPacks(failure.output));
       const added = found.filter((each) => each.startsWith(root) && !lost.has(each));
       if (added.length === 0 || pass === restorePassesMax) throw failure.error;
       for (const each of added) lost.add(each);
@@ -221,8 +222,29 @@ class ResticRepository implements OpenRepository {
   }
 
   async forget(snapshotIds: readonly string[]): Promise<void> {
-    if (snapshotIds.length > 0)
-      await this.#retrying(() => this.#text({ args: ["forget", "--quiet", "--", ...snapshotIds] }));
+    if (snapshotIds.length === 0) return;
+    let output = "";
+    const onStderr = (text: string): boolean => {
+      output = (output + text).slice(-errorLengthMax);
+      return false;
+    };
+    await this.#retrying(() => this.#text({ args: ["forget", "--quiet", "--", ...snapshotIds], onStderr }));
+    // restic 0.17 and 0.18 exit with 0 if they cannot remove a snapshot.
+    if ((await this.#existing("snapshots", snapshotIds)).length > 0)
+      throw resticErrorOf(this.#repository.label, `it has kept a deleted snapshot\n${output}`);
+  }
+
+  /** Returns those of the IDs, which may be abbreviated, that the repository has. */
+  async #existing(type: "packs" | "snapshots", ids: readonly string[]): Promise<readonly string[]> {
+    const listed = await this.#text({ args: ["list", type, "--quiet", "--no-lock"], skipsCache: true });
+    const byStart = Map.groupBy(listed.split("\n"), (id) => id.slice(0, 8));
+    return ids.filter((id) => byStart.get(id.slice(0, 8))?.some((each) => each.startsWith(id)));
+  }
+
+  /** Each backend has its own words for a missing file, so this looks for the packs that stderr names. */
+  async #lacksUnreadPacks(output: string): Promise<boolean> {
+    const packs = unreadPacksIn(output);
+    return packs.length > 0 && (await this.#existing("packs", packs).catch(() => packs)).length === 0;
   }
 
   async prune(): Promise<void> {
@@ -389,7 +411,8 @@ class ResticRepository implements OpenRepository {
     if (fed.status === "rejected") throw fed.reason;
     if (code === 0) return;
     if (shortage !== undefined) throw new ResticError("Full", shortage);
-    throw resticErrorOf(this.#repository.label, stall || output);
+    const known = exitReasons.get(code) ?? (!stall && (await this.#lacksUnreadPacks(output)) ? "Damaged" : undefined);
+    throw resticErrorOf(this.#repository.label, stall || output, known);
   }
 
   /**
@@ -448,6 +471,7 @@ class ResticRepository implements OpenRepository {
     }
     const env = {
       ...Object.fromEntries(inheritedVariables.map((name) => [name, process.env[name]])),
+      ...outsideEnvironment(),
       ...(this.#repository.isOnNode && { NO_PROXY: "*" }),
       ...(proxy && { NO_PROXY: "", HTTPS_PROXY: proxy.url }),
       ...variables,

@@ -21,7 +21,7 @@ const backendPaths = lookupTable<readonly string[]>({
 });
 
 /** Matches environment variables whose values are paths. */
-const pathVariable = /_(FILE|CERTIFICATE_PATH)$|^(GOOGLE_APPLICATION_CREDENTIALS|SSH_AUTH_SOCK)$/;
+const pathVariable = /_(FILE|CERTIFICATE_PATH)$|^(GOOGLE_APPLICATION_CREDENTIALS|SSH_AUTH_SOCK|SSL_CERT_DIR)$/;
 
 /** Returns the paths that restic needs to reach the repository at `url` with these environment variables. */
 export function backendPathsOf(url: string, variables: Readonly<Record<string, string | undefined>>): SandboxPath[] {

@@ -182,3 +182,9 @@ function parseGroups(text: string, isEnd: boolean): number[] | undefined {
   }
   return groups;
 }
+
+/** RFC 1918, RFC 6598 and RFC 4193. */
+const privateRanges = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"].map(cidrOf);
+
+export const isPrivateIp = (address: string): boolean =>
+  privateRanges.some((range) => cidrContainsIpString(range, address));

@@ -1,9 +1,14 @@
 import { networkInterfaces } from "node:os";
-import { isLoopbackIp } from "./ip.ts";
+import { cidrContainsIpString, isLoopbackIp, parseCidr } from "./ip.ts";
 
-const hasProxy = ["http_proxy", "https_proxy", "all_proxy"].some(
-  (name) => process.env[name] || process.env[name.toUpperCase()],
-);
+const variable = (name: string): string => process.env[name.toLowerCase()] || process.env[name] || "";
+
+const proxyVariableOf = (protocol: string): string =>
+  variable(protocol === "https:" ? "HTTPS_PROXY" : "HTTP_PROXY") || variable("ALL_PROXY");
+
+const hasProxy = ["http:", "https:"].some(proxyVariableOf);
+
+const hostOf = (url: string | URL): string => new URL(url).hostname.replaceAll(/[[\]]/g, "");
 
 /**
  * Returns the `fetch` proxy option for an arbitrary URL. Proxies from the environment are bypassed for this machine's
@@ -11,24 +16,36 @@ const hasProxy = ["http_proxy", "https_proxy", "all_proxy"].some(
  */
 export function proxyOptionFor(url: string | URL): { readonly proxy?: false } {
   if (!hasProxy) return {};
-  const host = new URL(url).hostname.replaceAll(/[[\]]/g, "");
+  const host = hostOf(url);
   const isOwn = () => Object.values(networkInterfaces()).some((list) => list?.some(({ address }) => address === host));
   return host === "localhost" || isLoopbackIp(host) || isOwn() ? { proxy: false } : {};
 }
 
-/** Reports whether `fetch` with `proxyOptionFor` sends the request through a proxy set in the environment. */
-export function isProxied(url: URL): boolean {
-  const variable = (name: string) => process.env[name] || process.env[name.toUpperCase()] || "";
-  const proxy = variable(url.protocol === "https:" ? "https_proxy" : "http_proxy") || variable("all_proxy");
-  if (proxy === "" || proxyOptionFor(url).proxy === false) return false;
-  const exceptions = variable("no_proxy")
-    .split(",")
-    .map((each) =>
-      each
-        .trim()
-        .toLowerCase()
-        .replace(/^\*?\./, ""),
-    );
-  const matches = (name: string) => exceptions.some((each) => each === "*" || `.${name}`.endsWith(`.${each}`));
-  return !matches(url.hostname) && !matches(url.host);
+/** Returns the URL of the proxy through which `fetch` with `proxyOptionFor` sends the request, if any. */
+export function proxyFor(url: URL): string | undefined {
+  const proxy = hasProxy && proxyVariableOf(url.protocol);
+  if (!proxy || proxyOptionFor(url).proxy === false) return undefined;
+  const isException = (text: string): boolean => {
+    const cidr = parseCidr(text);
+    if (cidr) return cidrContainsIpString(cidr, hostOf(url));
+    const domain = `.${text.replace(/^\*?\./, "")}`;
+    return text === "*" || [hostOf(url), url.hostname, url.host].some((name) => `.${name}`.endsWith(domain));
+  };
+  if (
+    variable("NO_PROXY")
+      .toLowerCase()
+      .match(/[^\s,]+/g)
+      ?.some(isException)
+  )
+    return undefined;
+  return proxy.includes("://") ? proxy : `http://${proxy}`;
 }
+
+/** Returns the variables that give a program in Go the same proxy and CAs. Go adds `SSL_CERT_FILE` to the system's directory. */
+export const outsideEnvironment = (): Readonly<Record<string, string | undefined>> => ({
+  HTTP_PROXY: proxyVariableOf("http:") || undefined,
+  HTTPS_PROXY: proxyVariableOf("https:") || undefined,
+  NO_PROXY: variable("NO_PROXY") || undefined,
+  SSL_CERT_FILE: process.env["SSL_CERT_FILE"] ?? process.env["NODE_EXTRA_CA_CERTS"],
+  SSL_CERT_DIR: process.env["SSL_CERT_DIR"],
+});

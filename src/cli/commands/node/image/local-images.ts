@@ -7,7 +7,7 @@ import { findDataDirectory, type LocalNodeOptions } from "#cli/connection/local-
 import { UsageError } from "#cli/errors.ts";
 import { formatUserCommand } from "#cli/output/text.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { temporaryDirectory } from "#lib/base/io.ts";
+import { download, temporaryDirectory } from "#lib/base/io.ts";
 import { normalizeImageName } from "#node/runtime/images/index.ts";
 import type { ImageStatus } from "#node/runtime/index.ts";
 
@@ -59,7 +59,7 @@ export async function withLocalFile<T>(source: string, use: (path: string) => Pr
 }
 
 async function bodyAt(url: string): Promise<AsyncIterable<Uint8Array>> {
-  const { ok, status, body } = await fetch(url);
+  const { ok, status, body } = await download(url);
   if (!ok || body === null) throw new Error(`${url} returned HTTP status ${status}`);
   return body;
 }

@@ -1,6 +1,6 @@
 /** The `webhook` provider, which calls an administrator's server to create and delete machines. */
 import { join } from "node:path";
-import { fetchOutside, readUserText } from "#lib/base/io.ts";
+import { describeRefusal, fetchOutside, readUserText } from "#lib/base/io.ts";
 import type { PoolMachine } from "../input.ts";
 import type { MachineProvider } from "../provider.ts";
 import { joinArguments, type ProviderSettings } from "./join.ts";
@@ -16,10 +16,8 @@ export function webhookProvider(settings: ProviderSettings): MachineProvider {
       body: JSON.stringify({ ...body, pool: pool.metadata.name, name: machine.name }),
       ...(caBundle && { tls: { ca: atob(caBundle) } }),
     });
-    const reader = response.body?.getReader();
-    const beginning = new TextDecoder().decode((await reader?.read())?.value).slice(0, 500);
-    await reader?.cancel();
-    if (!response.ok) throw new Error(`${url} returned ${response.status}: ${beginning.trim()}`);
+    if (!response.ok) throw new Error(`${url} returned ${await describeRefusal(response)}`);
+    await response.body?.cancel();
   }
   return {
     create: (poolMachine, token, signal) =>

@@ -28,9 +28,6 @@ export async function discardBackups(
       const repository = await repositories.onLeader(name, "full");
       const own = (await repository.snapshots()).filter((snapshot) => snapshot.tags?.some((tag) => tags.has(tag)));
       await repository.forget(own.map(({ id }) => id));
-      // restic 0.17 and 0.18 exit with 0 if they cannot remove a snapshot.
-      if (own.length > 0 && (await repository.snapshots()).some(({ id }) => own.some((each) => each.id === id)))
-        throw new Error("the target has kept the backup's snapshots; check that its credentials may delete");
 
       // Pruning would delete damaged packs, and restic refuses it while a snapshot references lost data.
       const health = new RepositoryHealth(context, repositories, name);

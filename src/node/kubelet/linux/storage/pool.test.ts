@@ -1,6 +1,8 @@
 /** The pool against the kernel's btrfs, in an image on a small ext4 disk. */
-import { afterEach, beforeEach, describe, expect, test } from "bun:test";
-import { statfsSync, statSync } from "node:fs";
+import { beforeAll, afterEach, beforeEach, describe, expect, test } from "bun:test";
+import { existsSync, statfsSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { commandDirectory } from "#scripts/tools.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { unmountTree } from "#lib/linux/io.ts";
 import { mustRun } from "#scripts/run.ts";
@@ -24,6 +26,15 @@ describe.skipIf(cannotRun(noRoot, noBtrfs))("a pool", () => {
   let pool: VolumePool;
   const until = (what: string, condition: () => boolean) =>
     eventually(what, () => world.advance(5_000).then(condition), timeoutMs / 2, 50);
+
+  // Imitates a Raspberry Pi 5, where mkfs.btrfs chooses sectors that other machines cannot use.
+  beforeAll(async () => {
+    const unpacked = join(commandDirectory, "mkfs.btrfs");
+    const script = `cp "$0" real; printf '#!/bin/sh\\nexec %s --sectorsize 16384 "$@"' "$1" > mkfs; chmod +x mkfs; mount --bind mkfs "$0"`;
+    const cwd = testDirectory();
+    const real = existsSync(unpacked) ? unpacked : join(cwd, "real");
+    await mustRun(["sh", "-ec", script, Bun.which("mkfs.btrfs")!, real], { cwd });
+  });
 
   beforeEach(async () => {
     const script = "rm -f image; truncate -s 12G image; mkfs.ext4 -q image; mkdir -p disk; mount -o loop image disk";

@@ -185,7 +185,12 @@ async function createImage(image: string, reserves: readonly DiskReserve[]): Pro
   createDiskGuard(dirname(image), reserves, "the disk has too little free space for a pool")(poolBytesMin);
   closeSync(openSync(partial, "wx", 0o600));
   await run("fallocate", "--length", String(poolBytesMin), partial);
-  await run("mkfs.btrfs", "--quiet", "--nodiscard", "--label", "kubun", partial);
+  // Before version 6.7, the default is the page size, and a standby with larger sectors cannot receive every clone.
+  const flags = ["--quiet", "--nodiscard", "--sectorsize", "4096", "--label", "kubun"];
+  // Since version 6.19, this feature is the default, although Linux before 6.1 cannot mount it.
+  const { stdout, stderr } = await runProgram(["mkfs.btrfs", "--features", "list-all"], { env, timeoutMs: 60_000 });
+  if ((stdout + stderr).includes("block-group-tree")) flags.push("--features", "^block-group-tree");
+  await run("mkfs.btrfs", ...flags, partial);
   renameDurablySync(partial, image);
 }
 
