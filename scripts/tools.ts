@@ -56,6 +56,10 @@ const tools = {
   go: { packages: ["golang-1.27-go", "golang-1.27-src"], suite: "sid", binary: "usr/lib/go-1.27/bin/go" },
   resolved: { packages: ["systemd-resolved", "libsystemd-shared"], binary: "lib/systemd/systemd-resolved" },
   alertmanager: { packages: ["prometheus-alertmanager"], binary: "usr/bin/prometheus-alertmanager" },
+  "restic-newest": { packages: ["restic"], suite: "sid", binary: "usr/bin/restic" },
+  "rest-server": { packages: ["restic-rest-server"], suite: "sid", binary: "usr/bin/restic-rest-server" },
+  sshd: { packages: ["openssh-server", "openssh-sftp-server", "libwrap0"], binary: "usr/sbin/sshd" },
+  tinyproxy: { packages: ["tinyproxy-bin"], binary: "usr/bin/tinyproxy" },
   faketime: { packages: ["libfaketime"], binary: `usr/lib/${debianArchitecture}/faketime/libfaketimeMT.so.1` },
   containerd: { packages: ["containerd", "runc"], binary: "usr/bin/containerd" },
   "cni-plugins": { packages: ["containernetworking-plugins"], binary: "usr/lib/cni/bridge" },
@@ -181,6 +185,9 @@ export async function ensureCommands(name: CommandPackage): Promise<void> {
 /** Debian has no packages of these, and building them from source takes many minutes. */
 const condaPackages = {
   "kubernetes-server": { version: "1.34.3", binary: "kube-apiserver" },
+  gitea: { version: "1.25.5", binary: "gitea" },
+  "minio-server": { version: "2025.01.20.14.49.07", binary: "minio" },
+  ntfy: { version: "2.21.0", binary: "ntfy" },
   traefik: { version: "3.7.1", binary: "traefik" },
 } as const;
 

@@ -12,6 +12,7 @@ const layers: Record<string, readonly string[]> = {
   "lib/protobuf": [],
   "lib/metrics": ["lib/protobuf", "lib/base"],
   "lib/cache": ["lib/metrics", "lib/base"],
+  "lib/firewall": ["lib/base"],
   "lib/pack": ["lib/base"],
   "lib/web-assets": [],
   "lib/socket": ["lib/base"],
@@ -37,7 +38,7 @@ const layers: Record<string, readonly string[]> = {
   "store/cluster-snapshot": ["store/etcd", "store/mvcc", "lib/pack", "lib/base"],
   "store/cluster": ["store/mvcc", "lib/base"],
 
-  api: ["lib/protobuf", "lib/yaml", "lib/cache", "lib/base"],
+  api: ["lib/firewall", "lib/protobuf", "lib/yaml", "lib/cache", "lib/base"],
   "api/cel": ["api", "lib/cache", "lib/base"],
   "api/crd": ["api/cel", "api", "lib/base"],
   "api/policies": ["api/cel", "api", "lib/base"],
@@ -68,7 +69,7 @@ const layers: Record<string, readonly string[]> = {
 
   "node/offline-mode": ["api/client", "api", "lib/linux", "lib/base"],
   "node/egress": ["api", "lib/base"],
-  "node/network": ["lib/linux", "lib/netlink", "lib/base"],
+  "node/network": ["lib/firewall", "lib/linux", "lib/netlink", "lib/base"],
   "node/runtime": [
     "node/network",
     "lib/scrub",
@@ -390,7 +391,7 @@ const filesWithIo: readonly string[] = [
   "node/runtime/usage/{open-files,process-usage,usage-reader}.ts",
   "node/runtime/{apparmor,node-stats,pinned-mounts,read-record,seccomp-profile,stopping}.ts",
   "playground/browser/**",
-  "store/cluster-snapshot/location.ts",
+  "store/cluster-snapshot/{location,s3-bucket}.ts",
   "store/etcd/snapshot/sha256.ts",
   "store/history/archive/**",
   "features/monitoring/node/metrics/database.ts",

@@ -34,6 +34,7 @@ export const acceptedSkipReasons: readonly string[] = [
   "jq is not installed",
   "openssl is not installed",
   "setfacl is not installed",
+  "ssh is not installed",
   "systemd is not installed",
 
   // These tests belong to other commands.

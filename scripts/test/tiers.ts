@@ -133,7 +133,13 @@ export const tierRules: readonly Row[] = [
   ["test/e2e/**/*", "full", "binary"],
 
   // Tests that use the kernel as root.
-  ["test/{conformance/runtime/{cgroups,cri},attack/runtime/differential}", "full", "root", "busybox", "containerd"],
+  [
+    "test/{conformance/runtime/{cgroups,cri,cri-o},attack/runtime/differential}",
+    "full",
+    "root",
+    "busybox",
+    "containerd",
+  ],
   ["test/conformance/runtime/docker", "full", "docker", "busybox", "docker"],
   ["src/node/runtime/embedded/agent/{embedded-runtime,shim-supervisor,unusual-images,usage}", "e2e", "root", "busybox"],
   ["test/attack/runtime/escapes", "e2e", "root", "busybox"],
@@ -156,6 +162,13 @@ export const tierRules: readonly Row[] = [
   ["src/{node/kubelet/linux/storage/broken-mounts,features/backup/restic/hung-share}", "full", "root"],
   ["scripts/mutation/sandbox", "full", "root", "bubblewrap"],
   ["{src/lib/netlink/netlink,test/integration/{images/*,ingress/downloads}}", "e2e", "root"],
+
+  // Outside services.
+  ["test/outside/containerd", "full", "root", "containerd"],
+  ["test/outside/restic", "full", "root", "fast restic", "newest restic", "rest-server", "minio", "sshd"],
+  ["test/outside/s3", "full", "shared", "minio"],
+  ["test/outside/alerts", "full", "root", "alertmanager", "ntfy"],
+  ["test/outside/proxy", "full", "binary", "fast restic", "gitea", "minio", "ntfy", "tinyproxy", "skopeo"],
 
   // Comparisons with third-party software.
   ["test/{etcd/*,conformance/storage/etcd}", "full", "shared", "etcd", "etcdctl"],
