@@ -9,14 +9,14 @@ import { asNobody, sharedDirectory, startProgram } from "./programs.ts";
 export const giteaUser = { username: "ada", password: "correct-horse" };
 
 /** Serves `git.example` with `public.crt` and `private.key` of the directory `certificates`. */
-export async function startGitea(certificates: string) {
+export async function startGitea(certificates: string, address = "127.0.0.1") {
   const directory = sharedDirectory();
   const port = freePort();
   const host = `git.example:${port}`;
   const settings = `
     [server]
     PROTOCOL = https
-    HTTP_ADDR = 127.0.0.1
+    HTTP_ADDR = ${address}
     HTTP_PORT = ${port}
     ROOT_URL = https://${host}/
     CERT_FILE = ${certificates}/public.crt
@@ -61,15 +61,20 @@ export async function startGitea(certificates: string) {
   const submit = (path: string, fields: Record<string, string>) =>
     request(path, { method: "POST", body: new URLSearchParams({ _csrf: cookies.get("_csrf") ?? "", ...fields }) });
 
-  /** Registers a client, and signs in to it with the authorization code flow. */
-  async function signIn() {
-    const redirect_uri = "http://127.0.0.1:8000/";
+  async function register(redirectUri: string) {
     const created = await request("/api/v1/user/applications/oauth2", {
       method: "POST",
       headers: { authorization: `Basic ${btoa(`${username}:${password}`)}`, "content-type": "application/json" },
-      body: JSON.stringify({ name: "kubun", redirect_uris: [redirect_uri], confidential_client: true }),
+      body: JSON.stringify({ name: "kubun", redirect_uris: [redirectUri], confidential_client: true }),
     });
-    const { client_id, client_secret } = (await created.json()) as Record<"client_id" | "client_secret", string>;
+    const { issuer } = (await (await request("/.well-known/openid-configuration")).json()) as { issuer: string };
+    return { issuer, ...((await created.json()) as Record<"client_id" | "client_secret", string>) };
+  }
+
+  /** Registers a client, and signs in to it with the authorization code flow. */
+  async function signIn() {
+    const redirect_uri = "http://127.0.0.1:8000/";
+    const { issuer, client_id, client_secret } = await register(redirect_uri);
     await request("/user/login");
     await submit("/user/login", { user_name: username, password });
     const grant = { client_id, redirect_uri, scope: "openid email", state: "s" };
@@ -78,8 +83,7 @@ export async function startGitea(certificates: string) {
     const code = new URL(granted.headers.get("location")!).searchParams.get("code")!;
     const exchange = { grant_type: "authorization_code", code, client_id, client_secret, redirect_uri };
     const { id_token } = (await (await submit("/login/oauth/access_token", exchange)).json()) as { id_token: string };
-    const { issuer } = (await (await request("/.well-known/openid-configuration")).json()) as { issuer: string };
     return { issuer, clientId: client_id, idToken: id_token };
   }
-  return { ...program, host, signIn };
+  return { ...program, host, register, signIn };
 }

@@ -104,14 +104,14 @@ function setUp(kind: string) {
 }
 
 const kinds = ["directory", "node", "REST", "S3", "SFTP"];
-const isSkipped = cannotRun(
-  noRoot,
-  !Bun.which("ssh") && "ssh is not installed",
-  ...(["restic-newest", "rest-server", "sshd"] as const).map(noTool),
-  noCondaPackage("minio-server"),
-);
-
-describe.skipIf(isSkipped)("restic", () => {
+describe.skipIf(
+  cannotRun(
+    noRoot,
+    !Bun.which("ssh") && "ssh is not installed",
+    ...(["restic-newest", "rest-server", "sshd"] as const).map(noTool),
+    noCondaPackage("minio-server"),
+  ),
+)("restic", () => {
   beforeAll(startTargets);
   afterAll(() => stack.disposeAsync());
 
