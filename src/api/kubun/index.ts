@@ -1,4 +1,6 @@
 /** Labels, annotations, ports and users that are specific to kubun and shared by several components. */
+export * from "./cifs.ts";
+export * from "./shared-network.ts";
 export * from "./cluster-identity.ts";
 export * from "./component-users.ts";
 export * from "./credentials.ts";

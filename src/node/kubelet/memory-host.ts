@@ -130,6 +130,7 @@ export function createInMemoryKubeletHost(
       },
       bind: async (_source, target) => void directories.add(target),
       shareMounts: async () => undefined,
+      mountCifs: async (share, target) => void mounts.set(target, share),
       mountNfs: async (share, target) => void mounts.set(target, share),
       mountOptionsOf: async () => [],
       isBlockDevice: async (path) => path.startsWith("/dev/"),

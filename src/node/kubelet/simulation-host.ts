@@ -43,6 +43,7 @@ const storageForSimulation = ({ storage, fileSystem }: KubeletHost, directory: s
   fileIdOf: nothing,
   fileSystemOf: nothing,
   mountNfs: nothing,
+  mountCifs: nothing,
   mountOptionsOf: async () => [],
   isBlockDevice: async () => false,
   mountDisk: nothing,

@@ -304,6 +304,11 @@ export interface SandboxConfig {
   readonly labels: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
   readonly hostNetwork: boolean;
+  /**
+   * The ID of a ready sandbox whose network namespace and resolv.conf to use. The new sandbox has no address, and no
+   * network once that sandbox stops. Docker and CRI throw `Unsupported`.
+   */
+  readonly networkOf?: string | undefined;
   readonly hostPid: boolean;
   readonly hostIpc: boolean;
   /**
@@ -365,6 +370,8 @@ export interface ContainerConfig {
   readonly stopSignal?: string;
   readonly overrides?: ProcessOverrides;
   readonly keptFiles?: KeptFiles | undefined;
+  /** The sandbox's interfaces go down for good when the container exits, even if the agent is not running. */
+  readonly endsNetwork?: true;
   /** Set for init containers and the containers of Jobs, but not sidecars. Only a simulation needs to know. */
   readonly runsToCompletion?: true;
   /** Host devices that the container may use. */
@@ -396,6 +403,8 @@ export interface ProcessOverrides {
 /** The arguments of setrlimit(2). -1 means no limit. */
 export interface ResourceLimit {
   readonly resource: number;
+  /** For messages. */
+  readonly name?: string | undefined;
   readonly soft: number;
   readonly hard: number;
 }

@@ -33,6 +33,7 @@ export function withContainerOptions(config: ContainerConfig, input: ContainerOp
   }
   const limits = Object.entries(ulimits ?? {}).map(([name, { soft, hard }]) => ({
     resource: ulimitNames.indexOf(name),
+    name,
     soft,
     hard,
   }));

@@ -22,6 +22,7 @@ import type { KubeletHost, MachineInfo } from "../host.ts";
 import { generatedPathsOf } from "../layout/volume-paths.ts";
 import { containerHashAnnotation, containerInstancesOf, reportedStatus, type StopRequest } from "../pod/plan.ts";
 import { containerHash, graceSecondsOf, specOf } from "../pod/pod-spec.ts";
+import { sharedNetworkOf } from "../pod/shared-network.ts";
 import type { StartFailure } from "../pod/start-history.ts";
 import { runHook } from "../probes/handlers.ts";
 import type { ConfigMapSecretCache } from "../volumes/configmaps-and-secrets.ts";
@@ -219,8 +220,15 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     });
     const annotations = { ...config.annotations, ...(await volumes.annotationsOf(pod, container)) };
     if (leftover !== undefined) await runtime.removeContainer(leftover);
+    const endsNetwork = sharedNetworkOf(pod) !== undefined && container.name === specOf(pod).containers[0]!.name;
     const keptFiles = runtime.keptLayers && keptFilesOf(request);
-    const complete = { ...config, annotations, image: name, ...(keptFiles && { keptFiles }) };
+    const complete = {
+      ...config,
+      annotations,
+      image: name,
+      ...(keptFiles && { keptFiles }),
+      ...(endsNetwork && { endsNetwork }),
+    };
     return runtime.createContainer(sandboxId, applyOptions(request, image, complete));
   }
 

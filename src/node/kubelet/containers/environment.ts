@@ -3,6 +3,7 @@
  *
  * @see k8s.io/kubernetes/pkg/kubelet
  */
+import { composeProjectLabel } from "#api/application/index.ts";
 import type { ConfigMap, Container, EnvFromSource, EnvVar, Pod, Secret, Service } from "#api/types/core.v1.ts";
 import { ContainerConfigError } from "./container-config-error.ts";
 import { podFieldValue, type DownwardApiInput, resourceFieldValue } from "./downward-api.ts";
@@ -131,6 +132,9 @@ export const decodeBase64Text = (base64: string): string =>
  */
 function serviceEnvironment({ pod, services }: EnvironmentInput): ReadonlyMap<string, string> {
   const wantsLinks = specOf(pod).enableServiceLinks !== false;
+  // Programs such as Authentik behave differently when they see these variables, and a Compose service has no token.
+  if (!wantsLinks && pod.metadata.labels?.[composeProjectLabel] && specOf(pod).automountServiceAccountToken === false)
+    return new Map();
   const chosen = new Map<string, Service>();
   for (const service of services) {
     const { name, namespace } = service.metadata;

@@ -24,7 +24,7 @@ export const isBlockVolume = (persistent: PersistentVolume | undefined): boolean
 function pluginOf(volume: Volume, persistent: PersistentVolume | undefined): string | undefined {
   const { csi, nfs } = persistent?.spec ?? volume;
   if (csi) return "csi";
-  if (nfs) return "nfs";
+  if (nfs ?? volume.flexVolume) return "nfs";
   if (persistent?.spec?.local) return "local-volume";
   if (volume.emptyDir) return "empty-dir";
   if (volume.configMap) return "configmap";

@@ -69,6 +69,8 @@ export interface PodView {
   readonly shutdown?: PodShutdown | undefined;
   /** Newest attempt first. */
   readonly sandboxes: readonly SandboxStatus[];
+  /** The newest sandbox is replaced even if it is ready. See `shared-network.ts`. */
+  readonly isSandboxOutdated?: boolean;
   /** Sandboxes stopped during termination. A sandbox that merely died still holds its IP address and host ports. */
   readonly stoppedSandboxes: ReadonlySet<string>;
   readonly containers: readonly ContainerStatus[];
@@ -309,7 +311,7 @@ function planRunning(builder: PlanBuilder): void {
   const sandbox = view.sandboxes[0];
   if (hasEndedForGood(view) || hasFailedInit(view) || hasLostOnlySandbox(view)) return planFinish(builder);
   if (view.shutdown) return planSuspension(builder, view.shutdown);
-  if (sandbox?.state !== "ready") {
+  if (sandbox?.state !== "ready" || view.isSandboxOutdated) {
     // With Docker and CRI, containers can outlive their sandbox.
     const live = view.containers.filter(isContainerLive);
     if (live.length > 0) return stopInOrder(builder, live, graceEndMs(view, view.nowMs), "SandboxGone");

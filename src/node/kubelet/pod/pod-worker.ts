@@ -67,6 +67,13 @@ import { ContainerReplacements } from "./replacements.ts";
 import { failedCallBackoff } from "./restart-backoff.ts";
 import { currentRestartRound } from "./rounds.ts";
 import type { RuntimeCache, RuntimePod } from "./runtime-cache.ts";
+import {
+  hasJoined,
+  isSandboxOutdated,
+  joinedNetworkOf,
+  offeredNetworksOf,
+  sharedNetworkAnnotationsOf,
+} from "./shared-network.ts";
 import { StartHistory } from "./start-history.ts";
 import { podResourceVersion } from "./status-writer.ts";
 
@@ -357,6 +364,13 @@ export class PodWorker {
     this.wake();
   }
 
+  /** Handles a change to a pod that offers its network under this name. */
+  networkChanged(name: string): void {
+    if (joinedNetworkOf(this.#pod) !== name) return;
+    this.#sandboxRetryAtMs = 0;
+    this.wake();
+  }
+
   /** Makes containers that are waiting for an image retry immediately. */
   imageArrived(): void {
     this.#starts.forgetFailures("pull");
@@ -412,6 +426,7 @@ export class PodWorker {
   async #pass(): Promise<void> {
     const { world, events } = this.#base;
     const wasBusy = [...this.#busy];
+    const offered = joinedNetworkOf(this.#pod) === undefined ? [] : await this.#offeredNetworks();
     const found = await this.#parts.runtimeCache.pod(this.#uid);
     await this.#messages.read(this.#pod, found.containers);
     if (this.#state === "stopped") return;
@@ -420,7 +435,7 @@ export class PodWorker {
     this.#hasLiveContainers = found.containers.some(isContainerLive);
     this.#decideTermination();
     this.#watchProbes(found);
-    const view = this.#viewOf(found);
+    const view = { ...this.#viewOf(found), isSandboxOutdated: isSandboxOutdated(this.#pod, found, offered) };
     const plan = planPod(view);
     if (plan.fail && !this.#failure) {
       this.#failure = plan.fail;
@@ -440,6 +455,10 @@ export class PodWorker {
     if (Number.isFinite(wakeAtMs)) this.#wakeIn(wakeAtMs - world.clock.now());
     if (plan.suspended) this.#suspended.resolve();
     if (plan.terminated) this.#finish(found);
+  }
+
+  async #offeredNetworks(): Promise<ReturnType<typeof offeredNetworksOf>> {
+    return offeredNetworksOf(this.#pod, await this.#parts.runtimeCache.all());
   }
 
   #decideTermination(): void {
@@ -687,14 +706,24 @@ export class PodWorker {
         events.pod(pod, "Warning", "DNSConfigForming", message);
       }
       const config = sandboxConfigOf({ pod, attempt, names, machineDns, logRoot, pidsLimit });
-      const annotations = { ...config.annotations };
+      const network = joinedNetworkOf(pod);
+      const [joined] = network === undefined ? [] : await this.#offeredNetworks();
+      if (network !== undefined && !joined)
+        throw new Error(`it uses the network of ${network}, which does not run on this node`);
+      const annotations = { ...config.annotations, ...sharedNetworkAnnotationsOf(pod, joined) };
       for (const each of extensions) Object.assign(annotations, each.sandboxAnnotations?.(pod));
       // Reuse the IP address. Without the API, the network rules on this node and on its peers could not be updated for
       // a new address.
       const preferredIp = this.#parts.isStale(pod) ? pod.status?.podIP : undefined;
       // Stop the previous sandbox to release its address and ports, but keep the sandbox for its logs.
       if (sandboxes[0]) await runtime.stopSandbox(sandboxes[0].id);
-      const sandboxId = await runtime.runSandbox({ ...config, annotations, runtimeHandler, preferredIp });
+      const sandboxId = await runtime.runSandbox({
+        ...config,
+        annotations,
+        runtimeHandler,
+        preferredIp,
+        networkOf: joined?.id,
+      });
       await this.#parts.fences.extend(pod, sandboxId);
       await this.#parts.node.enforcer.apply();
       this.#sandboxRetryAtMs = 0;
@@ -728,7 +757,7 @@ export class PodWorker {
 
   /** Requests network admission once per sandbox, and again after a denial. */
   #admitToNetwork(sandboxId: string, found: RuntimePod): Promise<string | undefined> {
-    if (specOf(this.#pod).hostNetwork) return Promise.resolve(undefined);
+    if (specOf(this.#pod).hostNetwork || hasJoined(found.sandboxes[0])) return Promise.resolve(undefined);
     if (this.#network?.sandboxId === sandboxId) return this.#network.admitted;
     const admitted = this.#parts.containers.admitToNetwork(this.#pod, this.#podIps(found)).then((refusal) => {
       if (refusal !== undefined) this.#network = undefined;

@@ -16,6 +16,7 @@ export interface RuntimePod {
 export interface RuntimeCache {
   /** The result reflects every `invalidate` call made before this one. */
   pod(uid: string): Promise<RuntimePod>;
+  all(): Promise<Iterable<RuntimePod>>;
   /** Returns the uids of all pods that the runtime knows. */
   uids(): Promise<readonly string[]>;
   /** Returns the UID of a sandbox's pod, as of the last listing. */
@@ -63,6 +64,7 @@ export function createRuntimeCache(runtime: Runtime, metrics: PodWorkerMetrics):
 
   return {
     pod: async (uid) => (await current()).get(uid) ?? unknownPod,
+    all: async () => (await current()).values(),
     uids: async () => [...(await current()).keys()],
     uidOfSandbox: (sandboxId) => uidBySandbox.get(sandboxId),
     invalidate: () => void version++,

@@ -1,4 +1,5 @@
 /** The kubelet part that runs a worker for each pod, feeds the workers their input, and reports their results. */
+import { sharedNetworkAnnotation } from "#api/kubun/index.ts";
 import { type Informer, isOffline, type InformerStaleness } from "#api/client/index.ts";
 import { isMirrorPod, keyOf, mirrorAnnotation } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
@@ -185,7 +186,10 @@ export function createPodSubsystem(base: KubeletDependencies, options: PodSubsys
     runtime.onChange((sandboxId) => {
       if (sandboxId === "") node.refresh();
       runtimeCache.invalidate();
-      workers.get(runtimeCache.uidOfSandbox(sandboxId))?.wake();
+      const worker = workers.get(runtimeCache.uidOfSandbox(sandboxId));
+      worker?.wake();
+      const network = worker?.pod.metadata.annotations?.[sharedNetworkAnnotation];
+      if (network) for (const { metadata } of workers.pods) workers.get(metadata.uid)?.networkChanged(network);
     }),
   );
   const retryPulls = async (): Promise<void> => {

@@ -10,6 +10,7 @@ import { VolumePathGuard, type VolumePathGuardOptions } from "./identity/path-gu
 import { VolumeInventory, type VolumeInventoryOptions } from "./inventory.ts";
 import { LocalVolumes, type LocalVolumesOptions } from "./local-volumes.ts";
 import { MountMonitor } from "./mount-monitor.ts";
+import { createCifsVolumes } from "./cifs.ts";
 import { createNfsVolumes } from "./nfs.ts";
 import type { PodMountsOptions } from "./pod-mounts.ts";
 import { PodStorage, type PodStorageOptions } from "./pod-storage.ts";
@@ -62,7 +63,13 @@ export function createStorage(options: StorageOptions) {
     untrackedClaims: () => pods.untrackedClaims(),
   });
   // Local volumes are represented as CSI volumes, so their plugin must come first.
-  const plugins = [local, csi, createNfsVolumes(options, monitor), createHostPathPlugin(options, paths)];
+  const plugins = [
+    local,
+    csi,
+    createNfsVolumes(options, monitor),
+    createCifsVolumes(options, monitor),
+    createHostPathPlugin(options, paths),
+  ];
   const pods = new PodStorage({ ...options, plugins, monitor });
   const archives = new VolumeArchives({ ...options, storage: pods, local, inventory });
   return { archives, drivers, csi, local, inventory, freezes, monitor, paths, pods, pool, space };

@@ -20,28 +20,12 @@ export function createNfsVolumes(of: PodMountsOptions, monitor: MountMonitor): V
     const { persistent, signal } = request;
     const readOnly = request.readOnly || source.readOnly === true;
     const options = [...(persistent?.spec?.mountOptions ?? []), ...(readOnly ? ["ro"] : [])];
-    const server = await permittedServer(source, request);
+    const server = await permittedServer(egress, { type: "NFS", server: source.server, port: nfsPort }, request);
     const path = await mounts.make(request);
     await storage.mountNfs({ server, path: source.path, options }, path, signal);
     const volume = `${source.server}:${source.path}`;
     monitor.add({ pod: request.pod, path, volume, timeoutCode: "NfsShareUnavailable" });
     return { path, readOnly, appliesFsGroup: false, usage: () => storage.remoteUsage(path) };
-  }
-
-  /**
-   * Only inline volumes go through the egress guard. Any pod author can choose the server of an inline volume, whereas
-   * only administrators write PersistentVolumes.
-   */
-  async function permittedServer({ server }: NFSVolumeSource, { pod, persistent }: VolumeRequest): Promise<string> {
-    if (egress === undefined || persistent !== undefined || mayUseLoopback(pod, server)) return server;
-    const namespace = pod.metadata.namespace;
-    try {
-      return await egress.resolve({ host: server, port: nfsPort, programPort: nfsPort, namespace });
-    } catch (error) {
-      const detail = `the NFS server ${JSON.stringify(server)}: ${errorMessage(error)}`;
-      if (!(error instanceof EgressDeniedError)) throw new Error(`cannot resolve ${detail}`, { cause: error });
-      throw new Error(`the node cannot use ${detail}; ask an administrator for a PersistentVolume instead`);
-    }
   }
 
   return {
@@ -51,4 +35,24 @@ export function createNfsVolumes(of: PodMountsOptions, monitor: MountMonitor): V
     },
     tearDown: (podUid) => mounts.tearDown(podUid),
   };
+}
+
+/**
+ * Only inline volumes go through the egress guard. Any pod author can choose the server of an inline volume, whereas
+ * only administrators write PersistentVolumes.
+ */
+export async function permittedServer(
+  egress: PodMountsOptions["host"]["egress"],
+  { type, server, port }: { readonly type: "NFS" | "SMB"; readonly server: string; readonly port: number },
+  { pod, persistent }: VolumeRequest,
+): Promise<string> {
+  if (egress === undefined || persistent !== undefined || mayUseLoopback(pod, server)) return server;
+  const namespace = pod.metadata.namespace;
+  try {
+    return await egress.resolve({ host: server, port, programPort: type === "NFS" ? nfsPort : 445, namespace });
+  } catch (error) {
+    const detail = `the ${type} server ${JSON.stringify(server)}: ${errorMessage(error)}`;
+    if (!(error instanceof EgressDeniedError)) throw new Error(`cannot resolve ${detail}`, { cause: error });
+    throw new Error(`the node cannot use ${detail}; ask an administrator for a PersistentVolume instead`);
+  }
 }

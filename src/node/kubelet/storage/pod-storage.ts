@@ -3,6 +3,7 @@
  *
  * @see k8s.io/kubernetes/pkg/kubelet/volumemanager
  */
+import { cifsDriver } from "#api/kubun/index.ts";
 import {
   claimUsersOf,
   isBoundTo,
@@ -45,8 +46,8 @@ export interface PodStorageOptions {
   readonly workerPodOf: (uid: string) => Pod | undefined;
 }
 
-export const isPluginVolume = ({ persistentVolumeClaim, ephemeral, csi, nfs }: Volume): boolean =>
-  (persistentVolumeClaim ?? ephemeral ?? csi ?? nfs) !== undefined;
+export const isPluginVolume = ({ persistentVolumeClaim, ephemeral, csi, nfs, flexVolume }: Volume): boolean =>
+  (persistentVolumeClaim ?? ephemeral ?? csi ?? nfs) !== undefined || flexVolume?.driver === cifsDriver;
 
 /** A pod for which a volume is set up. */
 export interface VolumeConsumer {
@@ -355,7 +356,7 @@ const commonFields: ReadonlySet<string> = new Set([
  */
 function isReadOnly(pod: Pod, volume: Volume): boolean {
   const name = volume.persistentVolumeClaim?.claimName;
-  if (name === undefined) return (volume.csi ?? volume.nfs)?.readOnly === true;
+  if (name === undefined) return (volume.csi ?? volume.nfs ?? volume.flexVolume)?.readOnly === true;
   const uses = specOf(pod).volumes!.filter((each) => each.persistentVolumeClaim?.claimName === name);
   return uses.every((each) => each.persistentVolumeClaim!.readOnly);
 }

@@ -24,6 +24,8 @@ export interface StorageHost {
   shareMounts(path: string): Promise<void>;
   /** Does nothing if `target` is a mount point. Rejects when the server does not answer in time. */
   mountNfs(share: NfsShare, target: string, signal: AbortSignal): Promise<void>;
+  /** Like `mountNfs`. The path begins with the name of the share. */
+  mountCifs(share: NfsShare, target: string, signal: AbortSignal): Promise<void>;
   /**
    * Returns undefined for a missing path. This call and the next three follow symlinks.
    *

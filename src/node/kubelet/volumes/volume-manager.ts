@@ -6,7 +6,7 @@
  */
 import { basename, dirname } from "node:path/posix";
 import type { Client } from "#api/client/index.ts";
-import { hostMountsOf, hostPathOfVolume, isEmptyDirOnDisk } from "#api/index.ts";
+import { containerOptionsOf, hostMountsOf, hostPathOfVolume, isEmptyDirOnDisk } from "#api/index.ts";
 import type { Container, EmptyDirVolumeSource, Pod, Volume } from "#api/types/core.v1.ts";
 import { untilAborted, type World } from "#lib/base/index.ts";
 import type { DeviceMapping, Mount, RuntimeVersion } from "#node/runtime/index.ts";
@@ -152,7 +152,8 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     const prepared = preparedHostPaths.getOrInsert(pod.metadata.uid, new Set());
     if (prepared.has(name)) return;
     const resolved = await guard.resolve(hostPath!.path);
-    await host.prepareHostPath(resolved.path, hostPath!.type ?? "", resolved.isResolved);
+    const type = hostPath!.type || (isDeviceVolume(pod, name) ? "Device" : "");
+    await host.prepareHostPath(resolved.path, type, resolved.isResolved);
     prepared.add(name);
   }
 
@@ -322,3 +323,10 @@ function tmpfsBytes(pod: Pod, sizeLimit: string | undefined, { allocatable }: Do
   ].filter((bytes) => bytes > 0);
   return limits.length === 0 ? 0 : Math.min(...limits);
 }
+
+const isDeviceVolume = (pod: Pod, volumeName: string): boolean =>
+  pod.spec.containers.some(({ name, volumeMounts = [] }) =>
+    volumeMounts.some(
+      (mount) => mount.name === volumeName && containerOptionsOf(pod, name)?.devices?.includes(mount.mountPath),
+    ),
+  );

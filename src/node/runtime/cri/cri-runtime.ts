@@ -210,6 +210,7 @@ class CriRuntime implements Runtime {
   }
 
   async runSandbox(config: SandboxConfig): Promise<string> {
+    if (config.networkOf) throw unsupported("cannot share a network between pods");
     if (config.isFenced) throw unsupported("cannot fence pods");
     if (!config.hostUsers) throw unsupported("does not support per-pod user namespaces");
     const { podUid, attempt } = config;

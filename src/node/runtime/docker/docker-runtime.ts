@@ -149,6 +149,8 @@ class DockerRuntime implements Runtime {
 
   async runSandbox(config: SandboxConfig): Promise<string> {
     requireDefaultRuntimeHandler(config, this.name);
+    if (config.networkOf)
+      throw new RuntimeError("Unsupported", "only the embedded runtime shares a network between pods");
     if (config.isFenced) throw cannotFence();
     if (!config.hostUsers) {
       throw new RuntimeError("Unsupported", "the docker runtime does not support per-pod user namespaces");

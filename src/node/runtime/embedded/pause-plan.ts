@@ -26,6 +26,8 @@ export interface PausePlan {
   readonly architecture: Architecture;
   /** An empty read-only file system. Set if the containers share the PID namespace, and so can see the process. */
   readonly emptyRoot: number | undefined;
+  /** A pidfd of the pause process of `config.networkOf`. */
+  readonly network?: number | undefined;
   /** The highest GID, if the host is itself in a user namespace. */
   readonly hostGidMax?: number | undefined;
 }
@@ -40,6 +42,7 @@ export function planPause({
   files,
   architecture,
   emptyRoot,
+  network,
   hostGidMax = Infinity,
 }: PausePlan): readonly SyscallStep[] {
   const isVisible = emptyRoot !== undefined;
@@ -47,8 +50,14 @@ export function planPause({
     ...forkSiblingAndExit(pauseCloneFlags(config), statusFd),
     ...waitAtBarrier(gate, "wait for the shim"),
     ...(config.hostUsers ? [] : becomeRoot),
-    step("unshare", "create namespaces", [sandboxNamespaces(config)]),
-    ...(config.hostNetwork ? [] : prepareNetwork(config.hostname, config.hostUsers ? hostGidMax : idsPerSandbox - 1)),
+    step("unshare", "create namespaces", [sandboxNamespaces(config) & ~(network === undefined ? 0 : CLONE.NEWNET)]),
+    ...(config.hostNetwork
+      ? []
+      : [step("sethostname", "sethostname", [config.hostname, Buffer.byteLength(config.hostname)])]),
+    ...(network === undefined ? [] : [step("setns", "join the other pod's network", [network, CLONE.NEWNET])]),
+    ...(config.hostNetwork || network !== undefined
+      ? []
+      : prepareNetwork(config.hostUsers ? hostGidMax : idsPerSandbox - 1)),
     ...Object.entries(config.sysctls).flatMap(([name, value]) => writeSysctl(name, value)),
     // Signals stay blocked, so that a service manager that stops the agent's cgroup does not stop pods. The exception
     // is PID 1 of a namespace, which ignores signals anyway, and for which blocked signals would pile up.
@@ -90,9 +99,8 @@ export function enterSandbox(config: SandboxConfig, pause: number): SyscallStep[
   return flags === 0 ? [] : [step("setns", "enter the sandbox", [pause, flags])];
 }
 
-function prepareNetwork(hostname: string, gidMax: number): SyscallStep[] {
+function prepareNetwork(gidMax: number): SyscallStep[] {
   return [
-    step("sethostname", "sethostname", [hostname, Buffer.byteLength(hostname)]),
     // In a pod's own network namespace, ping and ports below 1024 need no privilege, as with other runtimes.
     ...writeSysctl("net.ipv4.ip_unprivileged_port_start", "0"),
     ...writeSysctl("net.ipv4.ping_group_range", `0 ${Math.min(gidMax, 2 ** 31 - 1)}`),

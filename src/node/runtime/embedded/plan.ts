@@ -23,7 +23,7 @@ import {
   TIOCSCTTY,
 } from "#lib/linux/index.ts";
 import { planExecve, closeFiles, type ExecvePlan } from "./execve-plan.ts";
-import type { ContainerHook } from "../types.ts";
+import { type ResourceLimit, type ContainerHook } from "../types.ts";
 import { type KernelMountsPlan, planKernelMounts } from "./kernel-mounts.ts";
 import {
   attachBindMount,
@@ -55,6 +55,8 @@ export interface ProcessPlan extends ExecvePlan {
   readonly terminal: boolean;
   readonly oomScoreAdj: number;
   readonly filesMax: number;
+  /** The hard limits of the shim, by resource number, for messages. */
+  readonly hostLimits?: readonly string[] | undefined;
 }
 
 export interface ContainerPlan extends ProcessPlan, KernelMountsPlan {
@@ -227,10 +229,23 @@ function setInheritedAttributes(plan: ProcessPlan): SyscallStep[] {
     ...limit(RLIMIT.NOFILE, plan.filesMax, plan.filesMax),
     // No core files, unless the container asks for them with `ulimit -c`.
     ...limit(RLIMIT.CORE, 0, -1),
-    ...(plan.process.limits ?? []).map(({ resource, soft, hard }) =>
-      step("prlimit64", `set resource limit ${resource} to ${soft}:${hard}`, [0, resource, { words: [soft, hard] }, 0]),
+    ...(plan.process.limits ?? []).map(({ resource, name, soft, hard }) =>
+      step("prlimit64", describeLimit({ resource, name, soft, hard }, plan.hostLimits), [
+        0,
+        resource,
+        { words: [soft, hard] },
+        0,
+      ]),
     ),
   ];
+}
+
+function describeLimit(
+  { resource, name: given, soft, hard }: ResourceLimit,
+  hostLimits: readonly string[] = [],
+): string {
+  const name = `set the ulimit ${given ?? resource} to ${soft}:${hard}`;
+  return hostLimits[resource] ? `${name} (the node's limit is ${hostLimits[resource]})` : name;
 }
 
 /** Goes through the host's /proc, so the container cannot divert the write to a file of its own (CVE-2019-16884). */

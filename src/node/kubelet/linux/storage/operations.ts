@@ -24,6 +24,7 @@ import {
   removeStaleVolumeDirectories,
   removeLocalVolume,
 } from "./local-disk.ts";
+import { mountCifs } from "./mount-cifs.ts";
 import { mountNfs } from "./mount-nfs.ts";
 import { pathOperations } from "./path-operations.ts";
 import { directoryFingerprintOf, mountIdleVolumes } from "./idle-volumes.ts";
@@ -35,6 +36,7 @@ export const storageOperations = {
   ...pathOperations,
   bind: bindMountResolvedPath,
   mountNfs,
+  mountCifs,
   mountDisk,
   growDisk,
   unmount: unmountTree,

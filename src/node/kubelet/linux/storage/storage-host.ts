@@ -120,6 +120,9 @@ export function createStorageHost(
       }
     },
     shareMounts: makeMountShared,
+    async mountCifs(share, target, signal) {
+      if (!(await isMounted(target))) await run("mountCifs", [share, target], { timeoutMs: mountTimeoutMs, signal });
+    },
     async mountNfs(share, target, signal) {
       if (!(await isMounted(target))) await run("mountNfs", [share, target], { timeoutMs: mountTimeoutMs, signal });
     },

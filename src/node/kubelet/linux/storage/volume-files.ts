@@ -149,6 +149,10 @@ export async function prepareHostPath(path: string, type: string, isResolved = f
     case "Socket":
       if (!info?.isSocket()) throw refuse("socket");
       return;
+    // Not a type of the API. A directory in its place would block the device when it is plugged in.
+    case "Device":
+      if (!info) throw new Error(`the node has no device ${path}; plug it in, or remove it from devices`);
+      return;
     case "CharDevice":
       if (!info?.isCharacterDevice()) throw refuse("character device");
       return;

@@ -268,7 +268,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
     const sandbox = new Sandbox(host, newSandboxRecord({ id: this.#newId(), createdAtMs, config, ...hostId }));
     try {
       const pid = await this.#starts(() => sandbox.create());
-      const { ips } = config.hostNetwork ? { ips: [] } : await this.#attach(sandbox, pid);
+      const { ips } = config.hostNetwork || config.networkOf ? { ips: [] } : await this.#attach(sandbox, pid);
       this.#sandboxes.set(sandbox.id, sandbox);
       if (!(await sandbox.connect())) throw new RuntimeError("CreateFailed", "the sandbox has ended");
       sandbox.complete({ ips, pausePid: pid });
@@ -544,7 +544,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
         .map(({ id, record: { config }, containers }) => ({
           sandboxId: id,
           cgroup: sandboxCgroup(cgroupRoot, config),
-          device: config.hostNetwork ? undefined : this.#network.deviceOf(id),
+          device: config.hostNetwork || config.networkOf ? undefined : this.#network.deviceOf(id),
           containers: new Map(
             [...containers.values()]
               .filter(({ state }) => state.state === "running")
@@ -612,6 +612,8 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
     const sandbox = this.#sandboxes.get(sandboxId);
     const pid = sandbox?.record.pausePid;
     if (!sandbox?.live || sandbox.record.stopped || pid === undefined) return;
+    if (sandbox.containers.values().some(({ record, state }) => record.config.endsNetwork && state.state === "exited"))
+      return;
     this.#world.log.warn("repairing a missing or outdated pod network device", { sandboxId });
     await this.#attach(sandbox, pid);
   }

@@ -1,5 +1,5 @@
 /** The agent's view of a sandbox: its shim connection, its record and its container states. */
-import { copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { linkSync, copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import {
@@ -129,7 +129,9 @@ export class Sandbox {
     };
     writeJson(shimConfigPath(host, id), shim);
     writeFileSync(join(own, "hostname"), `${this.hostname}\n`);
-    writeResolvConf(join(own, "resolv.conf"), config.dns);
+    // VPN clients rewrite the file, so that lookups go through the tunnel.
+    if (config.networkOf) linkSync(join(sandboxPath(host, config.networkOf), "resolv.conf"), join(own, "resolv.conf"));
+    else writeResolvConf(join(own, "resolv.conf"), config.dns);
     createCgroup(host.cgroups, sandboxCgroup(host.cgroupRoot, config), { pidsLimit: config.pidsLimit });
     if (config.resources) this.updateResources(config.resources);
     if (!config.hostIpc) {
@@ -150,7 +152,7 @@ export class Sandbox {
   /** Rewrites resolv.conf in place, because the containers have it mounted. */
   updateDns(dns: DnsConfig): void {
     const { id, config } = this.record;
-    if (Bun.deepEquals(dns, config.dns)) return;
+    if (config.networkOf || Bun.deepEquals(dns, config.dns)) return;
     writeResolvConf(join(sandboxPath(this.#host, id), "resolv.conf"), dns);
     this.record = { ...this.record, config: { ...config, dns } };
     writeJson(sandboxRecordPath(this.#host, id), this.record);

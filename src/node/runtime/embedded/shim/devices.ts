@@ -1,11 +1,11 @@
 /** The device nodes of the host that a container gets. */
 import { constants, readdirSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { type DeviceMapping, RuntimeError } from "../../types.ts";
 import type { DeviceNode } from "../kernel-mounts.ts";
 
-/** Returns all devices of the host, for privileged containers. */
-export function hostDevices(): readonly DeviceNode[] {
+/** Returns all devices below a directory of the host. A privileged container gets those of `/dev`. */
+export function hostDevices(root = "/dev"): readonly DeviceNode[] {
   // The hidden directories of system containers hold a procfs, a sysfs and shared mounts.
   const left = new Set(["pts", "shm", "mqueue", "fd", "ptmx", "console", ".lxc", ".lxd-mounts", ".incus-mounts"]);
   const found: DeviceNode[] = [];
@@ -23,16 +23,27 @@ export function hostDevices(): readonly DeviceNode[] {
       }
     }
   };
-  visit("/dev");
+  visit(root);
   return found;
 }
 
-export function deviceNodeOf(
+/** A directory stands for the devices in it, as in Docker and containerd. */
+export function deviceNodesOf(
   { hostPath, containerPath, readOnly = false, mode = 0o666, uid, gid }: DeviceMapping,
   user: { readonly uid: number; readonly gid: number },
-): DeviceNode {
-  const { mode: type, rdev } = statSync(hostPath);
-  if (rdev === 0) throw new RuntimeError("StartFailed", `${hostPath} is not a device`);
-  const owner = { uid: uid ?? user.uid, gid: gid ?? user.gid };
-  return { path: containerPath, hostPath, mode: (type & constants.S_IFMT) | mode, device: rdev, owner, readOnly };
+): readonly DeviceNode[] {
+  const stats = statSync(hostPath);
+  const found = stats.isDirectory()
+    ? hostDevices(hostPath)
+    : [{ path: hostPath, mode: stats.mode, device: stats.rdev }];
+  if (!found[0]?.device)
+    throw new RuntimeError("StartFailed", `${hostPath} is neither a device nor a directory with devices`);
+  return found.map((each) => ({
+    path: join(containerPath, relative(hostPath, each.path)),
+    hostPath: each.path,
+    mode: (each.mode & constants.S_IFMT) | mode,
+    device: each.device,
+    owner: { uid: uid ?? user.uid, gid: gid ?? user.gid },
+    readOnly,
+  }));
 }

@@ -55,11 +55,12 @@ export class PauseProcess {
       const [fence] = open([createFence()] as const);
       const files = { lifeline, lifelineEnd, fence };
       const [emptyRoot] = sharesPidNamespace(config) ? open([createEmptyRoot()]) : [];
+      const [network] = config.networkOf === undefined ? [] : open([openPause(paths, config.networkOf).handle]);
       const hostIds = hostUserNamespace();
       const hostGidMax = hostIds && highestMappedId(hostIds.gid);
-      const plan = { config, program, directory: sandboxPath(paths, id), gate, files, emptyRoot, hostGidMax };
+      const plan = { config, program, directory: sandboxPath(paths, id), gate, files, emptyRoot, network, hostGidMax };
       const { reportedPid, started } = spawnProgram({
-        files: [program, gate, emptyRoot, ...Object.values(files)],
+        files: [program, gate, emptyRoot, network, ...Object.values(files)],
         steps: (statusFd) => planPause({ ...plan, statusFd, architecture: architecture() }),
       });
       const pid = await reportedPid;
@@ -79,12 +80,10 @@ export class PauseProcess {
 
   /** Throws if the process has exited. */
   static adopt(paths: RuntimePaths, sandbox: SandboxRecord): PauseProcess {
-    const identity = readJsonFile<ProcessIdentity>(pauseRecordPath(paths, sandbox.id));
-    const handle = openPidfd(identity);
-    if (handle === undefined) throw new RuntimeError("NotRunning", "the sandbox's pause process has ended");
+    const { identity, handle } = openPause(paths, sandbox.id);
     const opened = [handle];
     try {
-      return new PauseProcess(sandbox, identity!, opened);
+      return new PauseProcess(sandbox, identity, opened);
     } catch (error) {
       closeFds(opened);
       throw error;
@@ -129,6 +128,13 @@ export class PauseProcess {
   close(): void {
     closeFds([this.handle, this.lifeline, this.fence, this.pidNamespace, this.users?.namespace]);
   }
+}
+
+function openPause(paths: RuntimePaths, sandboxId: string) {
+  const identity = readJsonFile<ProcessIdentity>(pauseRecordPath(paths, sandboxId));
+  const handle = openPidfd(identity);
+  if (handle === undefined) throw new RuntimeError("NotRunning", "the sandbox's pause process has ended");
+  return { identity: identity!, handle };
 }
 
 const createEmptyRoot = (): number => createFileSystem("tmpfs", { mode: "555" }, MOUNT_ATTR.RDONLY);

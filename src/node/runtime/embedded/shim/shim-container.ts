@@ -3,6 +3,7 @@ import { chownSync, closeSync, constants, existsSync, fstatSync, openSync, readF
 import { join, relative } from "node:path";
 import { type Capability, parseCapabilityMask } from "../capabilities.ts";
 import {
+  inNetworkNamespace,
   architecture,
   type CgroupLayout,
   cloneMountTree,
@@ -38,7 +39,7 @@ import type { ShimConnection } from "../connection.ts";
 import { unknownExitStatus } from "../exit-status.ts";
 import type { StateFiles } from "../files.ts";
 import { createLogClock } from "../../logs/cri-log-format.ts";
-import { deviceNodeOf, hostDevices } from "./devices.ts";
+import { deviceNodesOf, hostDevices } from "./devices.ts";
 import { fenceRemainingMs } from "./fence.ts";
 import { LogWriter } from "./log-writer.ts";
 import { ContainerMonitor } from "./monitor.ts";
@@ -216,7 +217,7 @@ export class ShimContainer {
     let stdio: Stdio | undefined;
     try {
       const pidNamespace = pause.pidNamespace ?? this.#openTarget(opened);
-      const given = (config.devices ?? []).map((each) => deviceNodeOf(each, process.user));
+      const given = (config.devices ?? []).flatMap((each) => deviceNodesOf(each, process.user));
       const tun = process.capabilities.includes("NET_ADMIN") ? [tunDevice] : [];
       const isConfined =
         cgroups !== undefined &&
@@ -356,6 +357,7 @@ export class ShimContainer {
       stdio: stdio.child,
       terminal: stdio.terminal,
       oomScoreAdj: this.record.config.resources.oomScoreAdj,
+      hostLimits: this.record.process.limits?.length ? readHardLimits() : undefined,
       filesMax: Math.min(filesMaxWanted, Number(readFileSync("/proc/sys/fs/nr_open", "utf8"))),
     };
   }
@@ -427,6 +429,7 @@ export class ShimContainer {
 
   async #finish(monitor: ContainerMonitor, pumps: readonly OutputPump[]): Promise<void> {
     const exit = await monitor.exited;
+    if (this.record.config.endsNetwork) await this.#endNetwork();
     this.#pid = undefined;
     clearTimeout(this.#killTimer);
     const { cgroups } = this.#context;
@@ -533,6 +536,17 @@ export class ShimContainer {
     });
   }
 
+  async #endNetwork(): Promise<void> {
+    const { pause, warn } = this.#context;
+    try {
+      const { RouteSocket } = await import("#lib/netlink/index.ts");
+      using route = inNetworkNamespace(pause.handle, () => new RouteSocket());
+      for (const { name, index } of route.links()) if (name !== "lo") route.setDown(index);
+    } catch (error) {
+      warn(`failed to end the network of container ${this.record.id}: ${String(error)}`);
+    }
+  }
+
   #recordExit(exit: Partial<ContainerState>): void {
     this.#update({ ...exit, state: "exited", pid: 0 });
   }
@@ -553,6 +567,12 @@ function describeExit({ isFenced, ...exit }: ContainerExit, isOutOfMemory: boole
 }
 
 const filesMaxWanted = 1048576;
+
+const readHardLimits = (): readonly string[] =>
+  Array.from(
+    readFileSync("/proc/self/limits", "utf8").matchAll(/ (?:\d+|unlimited) +(\d+|unlimited)/g),
+    ([, hard]) => hard!,
+  );
 const deviceAttributes = MOUNT_ATTR.NOSUID | MOUNT_ATTR.NOEXEC;
 const propagations = { private: MS.PRIVATE, hostToContainer: MS.SLAVE, bidirectional: MS.SHARED } as const;
 

@@ -159,7 +159,7 @@ function sharedMountsOf(object: KubeObject): readonly SharedMount[] {
     .flatMap(({ mount, siblings }) => {
       const volume = pod?.volumes?.find(({ name }) => name === mount.name);
       if (volume === undefined || isPrivate(volume)) return [];
-      const isWritable = !mount.readOnly && !(volume.nfs ?? volume.csi)?.readOnly;
+      const isWritable = !mount.readOnly && !(volume.nfs ?? volume.csi ?? volume.flexVolume)?.readOnly;
       return { mount, siblings, volume, location: locationOf(volume, mount), isWritable };
     });
 }
