@@ -42,6 +42,9 @@ export function mountsOf({ volumeMounts = [] }: Container, { volumes = [] }: Pod
 
 function describeVolume(volume: Volume): string {
   const { name: _, ...source } = volume;
-  const location = source.hostPath?.path ?? (source.nfs && `${source.nfs.server}:${source.nfs.path}`);
+  const location =
+    source.hostPath?.path ??
+    source.flexVolume?.options?.["source"] ??
+    (source.nfs && `${source.nfs.server}:${source.nfs.path}`);
   return [Object.keys(source)[0], location].filter(Boolean).join(" ");
 }

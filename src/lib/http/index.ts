@@ -7,5 +7,5 @@ export { errorCodes, Http2Error } from "./http2/http2-error.ts";
 export type { HttpClient, ClientHelloDecision } from "./client.ts";
 export type { GzipEncoder } from "./gzip.ts";
 export type { ClientHello } from "./client-hello.ts";
-export { ConnectionError } from "./message.ts";
+export { ConnectionError, HttpError } from "./message.ts";
 export type * from "./message.ts";

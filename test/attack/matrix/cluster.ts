@@ -7,7 +7,7 @@ import { type NodeBackups, serveBackups } from "#features/backup/node/routes.ts"
 import { nodeCheckRoute } from "#features/health/api/kubelet-routes.ts";
 import { gatewayDefinitions } from "#features/ingress/api/index.ts";
 import { monitoringApi } from "#features/monitoring/apiserver/index.ts";
-import { nodeLogsRoute, nodeMetricsRoute } from "#features/monitoring/api/kubelet-routes.ts";
+import { nodeFailedRequestsRoute, nodeLogsRoute, nodeMetricsRoute } from "#features/monitoring/api/kubelet-routes.ts";
 import { registryApi } from "#features/registry/apiserver/index.ts";
 import type { KubeletRouter } from "#node/kubelet/public.ts";
 import { createKubeletApi, type KubeletApi, type KubeletApiOptions } from "#node/kubelet/server/routes.ts";
@@ -110,7 +110,7 @@ export function createKubelet(api: AttackedServer): KubeletApi {
     localVolumes: { mayRead: () => false },
     moreRoutes: (router: KubeletRouter) => {
       serveBackups(api.options.world.clock, backups, router);
-      for (const route of [nodeLogsRoute, nodeMetricsRoute, nodeCheckRoute])
+      for (const route of [nodeFailedRequestsRoute, nodeLogsRoute, nodeMetricsRoute, nodeCheckRoute])
         router.serve<object, unknown>(route, () => Promise.reject(new Error("reached")));
     },
   };

@@ -256,6 +256,23 @@ describe("forward authentication", () => {
     expect(front.backend.seen.map(({ headers }) => [headers["x-role"], headers["x-site"]])).toEqual([[undefined, "a"]]);
   });
 
+  test.each([
+    ["proxy_set_header X-Forwarded-Host $http_host;", 200, ["a.test"]],
+    ["proxy_set_header X-Forwarded-Host $http_host;\ndeny all;", 503, []],
+  ])("the auth-snippet %j leads to %d", async (snippet, status, hosts) => {
+    using auth = await startBackend();
+    await using front = await start({
+      "auth-url": authUrl,
+      "auth-snippet": snippet,
+      "server-snippets": "location / {}",
+    });
+    front.service("auth", [auth.port]);
+    expect([await front.status(), auth.seen.map(({ headers }) => headers["x-forwarded-host"])]).toEqual([
+      status,
+      hosts,
+    ]);
+  });
+
   test.each(["[::ffff:127.0.0.1]", "[::ffff:7f00:1]", "0x7f.1", "10.42.0.1", "[::ffff:10.42.0.1]"])(
     "no auth subrequest is sent to %s, and the problem clears when the route is deleted",
     async (host) => {
@@ -316,6 +333,11 @@ describe("forward authentication", () => {
     front.route("evil/grab", { host: "localhost" });
     expect([await front.status(), evil.seen]).toEqual([503, []]);
   });
+});
+
+test("a response with too many bytes of headers is named as the cause", async () => {
+  await using front = await start({}, () => ({ status: 200, headers: { "x-large": "x".repeat(40_000) } }));
+  expect(await front.ask()).toMatchObject({ status: 502, text: expect.stringContaining("the headers are too long") });
 });
 
 test("a request with two Authorization headers reaches no backend", async () => {

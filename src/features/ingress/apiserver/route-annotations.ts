@@ -10,6 +10,8 @@ import { type AdmissionPlugin, type AdmissionRequest, forResource, type PluginCo
 import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 import type { AnnotationSupport } from "../api/kinds/route-report.ts";
 import {
+  noGlobalAuthMessage,
+  proxySettingsOf,
   annotationsOfIngress,
   annotationsOfRoute,
   ingressClassNameOf,
@@ -39,7 +41,8 @@ export function routeAnnotations({ get, list, webPorts = [80, 443] }: PluginCont
     matches: (request) => matchers.some((matches) => matches(request)),
     validate(request) {
       const { definition, warn } = request;
-      if (definition.plural === ingressClasses.resource) return checkSettings(request);
+      const services = () => list({ group: "", resource: "services" }, "") as readonly Service[];
+      if (definition.plural === ingressClasses.resource) return checkSettings(request, services());
       // Copy the object, because results are cached by identity and this object may still be mutated.
       const object = { ...request.object! };
       if (definition.plural !== ingresses.resource) return warnOf(annotationsOfRoute(object).verdicts, warn);
@@ -49,7 +52,9 @@ export function routeAnnotations({ get, list, webPorts = [80, 443] }: PluginCont
           isManagedIngress(each, classes),
         );
         warnOfPaths(ingress, others, warn);
-        warnOfPorts(webPorts, list({ group: "", resource: "services" }, "") as readonly Service[], warn);
+        warnOfPorts(webPorts, services(), warn);
+        if (annotationsOfIngress(ingress).filters.access?.needsGlobalAuth && !proxySettingsOf(classes).globalAuth)
+          warn(noGlobalAuthMessage);
         return warnOf(annotationsOfIngress(ingress).verdicts, warn);
       }
       const name = ingressClassNameOf(ingress);
@@ -84,7 +89,7 @@ function warnOf(verdicts: readonly AnnotationSupport[], warn: AdmissionRequest["
   for (const each of verdicts) if (each.outcome !== "honored") warn(annotationSupportMessage(each));
 }
 
-function checkSettings({ name, object, warn }: AdmissionRequest): void {
+function checkSettings({ name, object, warn }: AdmissionRequest, services: readonly Service[]): void {
   const { verdicts } = readProxySettings(object as IngressClass);
   if (name !== builtInIngressClassName) {
     const message = `proxy settings are read only from the IngressClass ${builtInIngressClassName}`;
@@ -101,4 +106,19 @@ function checkSettings({ name, object, warn }: AdmissionRequest): void {
     );
   if (errors.length > 0) throw invalid({ group: ingressClasses.group, kind: "IngressClass", name }, errors);
   warnOf(verdicts, warn);
+  warnOfLoginService(URL.parse(object!.metadata.annotations?.["kubun.dev/global-auth-url"] ?? ""), services, warn);
+}
+
+/** A Compose service has several Services, and only one of them has the port. */
+function warnOfLoginService(url: URL | null, services: readonly Service[], warn: AdmissionRequest["warn"]): void {
+  const [, name, namespace] = /^([^.]+)\.([^.]+)\.svc(\.|$)/.exec(url?.hostname ?? "") ?? [];
+  if (url === null || name === undefined) return;
+  const wanted = `${name}.${namespace}.svc:${url.port || (url.protocol === "https:" ? 443 : 80)}`;
+  const known = services
+    .filter(({ metadata }) => metadata.namespace === namespace)
+    .flatMap(({ metadata, spec }) =>
+      (spec?.ports ?? []).map(({ port }) => `${metadata.name}.${namespace}.svc:${port}`),
+    );
+  if (!known.includes(wanted))
+    warn(`there is no Service ${wanted}, so logins fail; the namespace has ${known.slice(0, 10).join(", ") || "none"}`);
 }

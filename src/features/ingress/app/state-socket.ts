@@ -5,6 +5,7 @@
 import { existsSync, rmSync } from "node:fs";
 import * as v from "valibot";
 import { decodeJson, type Infer } from "#lib/base/schema/index.ts";
+import { type FailedRequest, failedRequestSchema } from "../api/failed-requests.ts";
 import { type RouteTraffic, routeTrafficSchema } from "../api/route-traffic.ts";
 import type { IngressVersion } from "../proxy/index.ts";
 
@@ -37,6 +38,7 @@ export function serveIngressSocket(
     readonly metrics: () => string;
     readonly state: () => IngressState;
     readonly traffic: () => readonly RouteTraffic[];
+    readonly failedRequests: (namespace: string, objects: readonly string[]) => readonly FailedRequest[];
     readonly checkRoutes: (ingress: IngressVersion) => Promise<string | undefined>;
   },
 ): void {
@@ -45,7 +47,10 @@ export function serveIngressSocket(
     unix: socket,
     development: false,
     async fetch({ url }) {
-      const ingress = new URL(url).searchParams.get("check");
+      const { searchParams } = new URL(url);
+      const namespace = searchParams.get("failedIn");
+      if (namespace) return Response.json(report.failedRequests(namespace, searchParams.getAll("object")));
+      const ingress = searchParams.get("check");
       if (ingress) return new Response((await report.checkRoutes(JSON.parse(ingress) as IngressVersion)) ?? "ok");
       if (url.endsWith("/state")) return Response.json(report.state());
       return url.endsWith("/traffic") ? Response.json(report.traffic()) : new Response(report.metrics());
@@ -66,6 +71,19 @@ export async function readIngressState(socket: string): Promise<IngressState | u
 export async function takeRouteTraffic(socket: string): Promise<readonly RouteTraffic[]> {
   const text = await read(socket, "/traffic");
   return text === "" ? [] : decodeJson(v.array(routeTrafficSchema), text, "the traffic of the HTTP proxy");
+}
+
+/** Empty if the node has no proxy. Rejects if the proxy does not respond. */
+export async function readFailedRequests(
+  socket: string,
+  { namespace, objects }: { readonly namespace: string; readonly objects: readonly string[] },
+): Promise<readonly FailedRequest[]> {
+  if (!existsSync(socket)) return [];
+  const query = new URLSearchParams({ failedIn: namespace });
+  for (const object of objects) query.append("object", object);
+  const text = await read(socket, `/?${query.toString()}`);
+  if (text === "") throw new Error("its HTTP proxy does not respond");
+  return decodeJson(v.array(failedRequestSchema), text, "the failed requests of the HTTP proxy");
 }
 
 /** Returns why a route of the Ingress does not answer. */

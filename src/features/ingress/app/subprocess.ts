@@ -106,6 +106,7 @@ async function startHttpProxy({
     metrics: () => "",
     state: (): IngressState => ({ ports: [], secret }),
     traffic: (): readonly RouteTraffic[] => [],
+    failedRequests: (() => []) as IngressProxy["failedRequests"]["list"],
     checkRoutes: (async () => "the HTTP proxy is starting") as IngressProxy["checkRoutes"],
   };
   serveIngressSocket(paths.ingressSocket, report);
@@ -190,6 +191,7 @@ async function startHttpProxy({
   await ports.settled;
   report.metrics = () => ingress.metrics.format(limits.usage);
   report.traffic = () => ingress.metrics.takeTraffic();
+  report.failedRequests = (namespace, objects) => ingress.failedRequests.list(namespace, objects);
   report.checkRoutes = (version) => ingress.checkRoutes(version);
   report.state = () => ({ ports: ports.list(), secret });
   await agent.call("completeHandover");

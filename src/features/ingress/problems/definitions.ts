@@ -62,6 +62,12 @@ export const ingressProblemDefinitions = {
     what: "The TLS Secret {secret} does not exist.",
     remedy: "Create the Secret, or remove secretName to get a certificate from the cluster.",
   },
+  AcmeServerUntrusted: {
+    severity: "warning",
+    what: "The Ingress gets no certificate, because the servers do not trust the ACME server.",
+    remedy:
+      "On each server, put NODE_EXTRA_CA_CERTS=FILE into /etc/kubun/environment, with the ACME server's CA certificate in that file, and restart kubun.",
+  },
   IngressCertificateFailed: {
     severity: "warning",
     what: "The Ingress has no usable certificate.",

@@ -51,6 +51,11 @@ export const ingressProblemsKorean: Readonly<Record<keyof typeof ingressProblemD
     what: "인증서가 담긴 {secret} 시크릿이 없습니다.",
     remedy: "시크릿을 만들거나, secretName을 제거해 클러스터에서 인증서를 발급받으세요.",
   },
+  AcmeServerUntrusted: {
+    what: "서버가 ACME 서버를 신뢰하지 않아 인그레스가 인증서를 받지 못합니다.",
+    remedy:
+      "각 서버에서 ACME 서버의 CA 인증서를 파일로 저장하고 /etc/kubun/environment에 NODE_EXTRA_CA_CERTS=FILE을 추가한 뒤 kubun을 다시 시작하세요.",
+  },
   IngressCertificateFailed: {
     what: "인그레스에 사용할 수 있는 인증서가 없습니다.",
     remedy:

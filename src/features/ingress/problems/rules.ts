@@ -1,4 +1,5 @@
 /** Rules that detect problems with Ingresses, Gateways and their routes. */
+import { untrustedAcmeMessage } from "../api/untrusted-acme.ts";
 import { backendsOf, keyOf } from "#api/index.ts";
 import {
   agentCommandFor,
@@ -116,7 +117,8 @@ export function* ingressCertificateProblems(state: IngressState, context: RuleCo
     const common = withDescribeCommand("Ingress", metadata);
     const event = newest.get(namespacedUidOf(metadata));
     if (event?.type === "Warning") {
-      yield { code: "IngressCertificateFailed", ...common, since: event.firstTimestamp, detail: event.message };
+      const code = event.message?.includes(untrustedAcmeMessage) ? "AcmeServerUntrusted" : "IngressCertificateFailed";
+      yield { code, ...common, since: event.firstTimestamp, detail: event.message };
     }
     if (secrets === undefined || !context.isOverdue(metadata.creationTimestamp)) continue;
     for (const { secretName: secret } of spec?.tls ?? []) {

@@ -15,6 +15,7 @@
  */
 import type { Cancel, World } from "#lib/base/index.ts";
 import {
+  HttpError,
   type BodyEvents,
   type BodyWriter,
   ConnectionError,
@@ -228,6 +229,8 @@ export class ProxyExchange implements BodyEvents {
     if (isRetriable && this.#canRetry(attempt)) this.#retry(attempt);
     else if (failure === "connectFailure") this.#failUnreachable();
     else if (failure === "handshakeFailure") this.#fail(502, "The TLS handshake with the application failed.");
+    else if (reason.cause instanceof HttpError)
+      this.#fail(502, `The application's response is not acceptable: ${reason.message}.`);
     else this.#fail(502, "The application closed the connection without a response.");
   }
 

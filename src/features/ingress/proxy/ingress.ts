@@ -47,6 +47,7 @@ import { isLocalhostName, isLocalRequest, localhostOnlyMessage } from "./request
 import { encodePath, hostFromAuthority, parseRequestTarget } from "./request/request-target.ts";
 import type { DownstreamClient, ProxyRequest } from "./request/request.ts";
 import { findSilentRoute } from "./route-check.ts";
+import { FailedRequests } from "./telemetry/failed-requests.ts";
 import { IngressMetrics } from "./telemetry/metrics.ts";
 import { RecentFailures } from "./telemetry/recent-failures.ts";
 import { RecordedStream, type RecordedStreamOptions, type RequestRecord } from "./telemetry/recorded-stream.ts";
@@ -105,6 +106,7 @@ export interface IngressVersion {
 
 export class IngressProxy {
   readonly metrics = new IngressMetrics();
+  readonly failedRequests: FailedRequests;
   readonly #options: IngressOptions;
   readonly #source: RoutingSource;
   readonly #recording: RecordedStreamOptions;
@@ -122,6 +124,7 @@ export class IngressProxy {
   constructor(options: IngressOptions) {
     const { clock } = options.world;
     this.#options = options;
+    this.failedRequests = new FailedRequests(clock);
     this.#source = new RoutingSource(options, { clock: options.world.clock, share: planShare });
     this.#settings = proxySettingsOf(options.classes);
     const data = (this.#data = new ReferencedData(options));
@@ -145,6 +148,7 @@ export class IngressProxy {
     const onRecord = (record: RequestRecord): void => {
       if (record.measured !== undefined) options.measured?.end(record.measured, record);
       this.metrics.add(record);
+      this.failedRequests.add(record);
       options.onRecord?.(record);
     };
     this.#recording = { clock, onRecord };

@@ -1,11 +1,15 @@
 /** Local replies: responses that the proxy generates itself, such as redirects and error pages. */
-import type { BodyEvents, Header, RequestHead, ServerStream } from "#lib/http/index.ts";
+import type { BodyEvents, Header, RequestHead, ResponseHead, ServerStream } from "#lib/http/index.ts";
 
 export interface LocalReply {
   readonly status: number;
   readonly headers: readonly Header[];
-  readonly body: string;
+  readonly body: string | Uint8Array;
+  /** The message of an error page. */
+  readonly cause?: string | undefined;
 }
+
+export type LocalResponseHead = ResponseHead & Pick<LocalReply, "cause">;
 
 /** The ETag proves to the node's health probe that the proxy answered, and not another process. */
 export const probeReply = (proof: string): LocalReply => ({ status: 200, headers: [["etag", `"${proof}"`]], body: "" });
@@ -25,10 +29,11 @@ export const withHeaders = (reply: LocalReply, headers: readonly Header[]): Loca
 });
 
 /** Reads and discards the request body. */
-export function sendLocalReply(stream: ServerStream, { status, headers, body }: LocalReply): BodyEvents {
+export function sendLocalReply(stream: ServerStream, { status, headers, body, cause }: LocalReply): BodyEvents {
   const bytes = Buffer.from(body);
   const length: readonly Header[] = status === 204 ? [] : [["content-length", String(bytes.length)]];
-  stream.respond({ status, headers: [...headers, ...length], hasBody: bytes.length > 0 });
+  const head: LocalResponseHead = { status, headers: [...headers, ...length], hasBody: bytes.length > 0, cause };
+  stream.respond(head);
   if (bytes.length > 0) {
     stream.write(bytes);
     stream.end();
@@ -47,6 +52,9 @@ export interface UnmatchedRequest {
   readonly isKnownHost: boolean;
 }
 
+export const maintenanceReply = (head: RequestHead, text: string): LocalReply =>
+  withHeaders(page(head, 503, "Under Maintenance", text, head.authority), [["retry-after", "300"]]);
+
 export const bodyTooLargeMessage = (bytesMax: number): string => `The request body is limited to ${bytesMax} bytes.`;
 
 export const matchTooLongMessage = "The path or a header is too long to match against the routes' regular expressions.";
@@ -58,6 +66,7 @@ const titles = {
   408: "Request Timeout",
   413: "Content Too Large",
   421: "Misdirected Request",
+  429: "Too Many Requests",
   500: "Internal Server Error",
   502: "Bad Gateway",
   503: "Service Unavailable",
@@ -90,6 +99,7 @@ function page({ headers }: RequestHead, status: number, title: string, message: 
       ["x-content-type-options", "nosniff"],
     ],
     body: wantsHtml ? html() : text,
+    cause: message,
   };
 }
 

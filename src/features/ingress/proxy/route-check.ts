@@ -37,6 +37,7 @@ export async function findSilentRoute(
         ? undefined
         : `${url} ${route ? "belongs to another application" : "has no route"}; "agent status" shows why`;
     }
+    if (route.filters?.maintenance !== undefined) return undefined;
     const { promise, resolve } = Promise.withResolvers<void>();
     let text = "";
     const record = onRequest(head, {

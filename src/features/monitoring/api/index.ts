@@ -1,3 +1,4 @@
+export * from "./failed-requests.ts";
 export * from "./logs.ts";
 export * from "./metrics.ts";
 export * from "./query.ts";

@@ -1,6 +1,7 @@
 /** The routes through which the API server reads a node's history, after it has authorized the user. */
 import * as v from "valibot";
 import { defineKubeletRoute, queryNumber } from "#api/kubelet/index.ts";
+import { failedRequestSchema } from "#features/ingress/api/failed-requests.ts";
 import { dayMs, measurementRowSchema, minuteMs, resolutions } from "./measurement.ts";
 
 const wholeMinutes = v.pipe(queryNumber, v.safeInteger(), v.gtValue(0), v.multipleOf(minuteMs));
@@ -25,6 +26,15 @@ export const nodeMetricsRoute = defineKubeletRoute({
     v.check(({ sinceMs, untilMs }) => untilMs - sinceMs <= rangeMsMax, "the range is too long"),
   ),
   output: v.array(measurementRowSchema),
+  timeoutMs: 5_000,
+});
+
+export const nodeFailedRequestsRoute = defineKubeletRoute({
+  method: "GET",
+  path: "/failedRequests",
+  access: "proxy",
+  input: v.object({ namespace: v.string(), objects: v.union([v.array(v.string()), listOfOne]) }),
+  output: v.array(failedRequestSchema),
   timeoutMs: 5_000,
 });
 

@@ -1,9 +1,10 @@
 /** What the endpoints of the monitoring API have in common. */
+import pLimit from "p-limit";
 import { badRequest, isNodeReady, notFound, parseTime } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { MountedApiContext } from "#apiserver/index.ts";
-import { readText } from "#lib/base/index.ts";
-import type { HistoryQuery } from "../api/index.ts";
+import { errorMessage, readText } from "#lib/base/index.ts";
+import type { HistoryQuery, UnavailableNode } from "../api/index.ts";
 import { decodeNodeRecord, timelinePrefix } from "../api/timeline-record.ts";
 
 export interface MonitoringRequest extends MountedApiContext {
@@ -15,6 +16,13 @@ export interface MonitoringRequest extends MountedApiContext {
 }
 
 const objectsMax = 200;
+
+const gatewayGroup = "gateway.networking.k8s.io";
+export const routeResources = {
+  Ingress: { group: "networking.k8s.io", resource: "ingresses" },
+  HTTPRoute: { group: gatewayGroup, resource: "httproutes" },
+  GRPCRoute: { group: gatewayGroup, resource: "grpcroutes" },
+} as const;
 
 /** Throws BadRequest. */
 export function parseHistoryQuery(namespace: string | undefined, parameters: URLSearchParams): HistoryQuery {
@@ -59,6 +67,33 @@ export async function listRemovedNodes({ storage, objects, query }: MonitoringRe
     const endMs = Math.min(removedMs, untilMs);
     return node && startMs < endMs ? [{ node, reason: "the node was removed from the cluster", endMs }] : [];
   });
+}
+
+const parallelNodesMax = 16;
+
+/**
+ * Passes each node's response to `read`, and returns the nodes that failed or for which `read` threw. All nodes share
+ * one deadline.
+ */
+export async function queryNodes(
+  request: MonitoringRequest,
+  { nodes, path, timeoutMs }: { readonly nodes: readonly Node[]; readonly path: string; readonly timeoutMs: number },
+  read: (json: string, node: string) => void,
+): Promise<UnavailableNode[]> {
+  const unavailable: UnavailableNode[] = [];
+  const deadline = new AbortController();
+  const cancel = request.world.clock.after(timeoutMs, () => deadline.abort(new Error("the node does not respond")));
+  const signal = AbortSignal.any([request.signal, deadline.signal]);
+  const ask = async (node: Node): Promise<void> => {
+    try {
+      signal.throwIfAborted();
+      read(await readText(await queryNode(request, node, path, signal), 8 * 1024 * 1024), node.metadata.name);
+    } catch (error) {
+      unavailable.push({ node: node.metadata.name, reason: errorMessage(error) });
+    }
+  };
+  await pLimit(parallelNodesMax).map(nodes, ask).finally(cancel);
+  return unavailable;
 }
 
 /** Rejects with the reason for an `UnavailableNode`. The response is untrusted, because the node may be a worker. */

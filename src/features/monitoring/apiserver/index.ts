@@ -15,6 +15,10 @@ interface Endpoint {
 }
 
 const endpoints = new Map<string, Endpoint>([
+  [
+    "failedrequests",
+    { verb: "get", resource: "pods/log", load: async () => (await import("./failed-requests.ts")).serveFailedRequests },
+  ],
   ["logs", { verb: "get", resource: "pods/log", load: async () => (await import("./logs.ts")).serveLogs }],
   [
     "metrics",

@@ -1,20 +1,14 @@
 /** The `metrics` endpoint, which merges the history of all nodes. */
 import * as v from "valibot";
-import pLimit from "p-limit";
 import { badRequest, forbidden } from "#api/index.ts";
 import { kubeletPathOf } from "#api/kubelet/index.ts";
-import type { Node } from "#api/types/core.v1.ts";
-import { compare, errorMessage, readText } from "#lib/base/index.ts";
-import { type MetricSeries, type MetricsHistory, selectsObject, type UnavailableNode } from "../api/index.ts";
+import { compare } from "#lib/base/index.ts";
+import { type MetricSeries, type MetricsHistory, selectsObject } from "../api/index.ts";
 import { nodeMetricsRoute } from "../api/kubelet-routes.ts";
 import { addMeasurements, downsample, type Measurement, type MeasurementRow } from "../api/measurement.ts";
-import { listNodes, listRemovedNodes, type MonitoringRequest, namespaceUidOf, queryNode } from "./endpoint.ts";
+import { listNodes, listRemovedNodes, type MonitoringRequest, namespaceUidOf, queryNodes } from "./endpoint.ts";
 import { type MetricsRange, metricsRangeOf, metricValuesOf, pointsMax } from "./metric-series.ts";
 
-/** All nodes share one deadline. */
-const { timeoutMs } = nodeMetricsRoute;
-const parallelNodesMax = 16;
-const nodeResponseBytesMax = 8 * 1024 * 1024;
 /** Series times intervals. */
 const valuesMax = 200_000;
 
@@ -31,57 +25,46 @@ export async function serveMetrics(request: MonitoringRequest): Promise<Response
   const namespaces = await readableNamespaces(request);
 
   const merged = new Map<string, Series>();
-  const unavailable: UnavailableNode[] = [];
-  const turns = pLimit(parallelNodesMax);
-  const deadline = new AbortController();
-  const cancelDeadline = world.clock.after(timeoutMs, () => deadline.abort(new Error("the node does not respond")));
-  const signal = AbortSignal.any([request.signal, deadline.signal]);
-  const addNode = async (node: Node): Promise<void> => {
-    const name = node.metadata.name;
-    try {
-      signal.throwIfAborted();
-      const rows = parseRows(await readText(await queryNode(request, node, path, signal), nodeResponseBytesMax), range);
-      // A node speaks only for itself, and for the namespaces that the caller may read.
-      const found = rows.flatMap(({ startMs, namespaceUid: uid, objects }) =>
-        Object.entries(namespaces.has(uid) ? objects : {})
-          .filter(
-            ([object]) =>
-              selectsObject(query, object) && (uid === "" ? object === `Node/${name}` : !object.startsWith("Node/")),
-          )
-          .map(([object, measurement]) => ({
-            key: `${namespaces.get(uid) ?? ""}/${object}`,
-            namespace: namespaces.get(uid),
-            object,
-            startMs,
-            measurement,
-          })),
-      );
-      const seriesCount = new Set([...merged.keys(), ...found.map(({ key }) => key)]).size;
-      if ((seriesCount * (untilMs - sinceMs)) / stepMs > valuesMax)
-        throw new Error("the result is too large; select fewer objects");
-      for (const { key, namespace, object, startMs, measurement } of found) {
-        if (!merged.has(key)) merged.set(key, { namespace, object, measurements: new Map() });
-        const { measurements } = merged.get(key)!;
-        // Every node that mounts a shared volume measures all of it.
-        const combine = object.startsWith("PersistentVolumeClaim/") ? downsample : addMeasurements;
-        measurements.set(startMs, combine(measurements.get(startMs), measurement));
-      }
-      // A node records nothing for a route without requests.
-      const routes = new Set(found.flatMap(({ key, measurement }) => (measurement.requests === undefined ? [] : key)));
-      const measuredMs = new Set(rows.map(({ startMs }) => startMs));
-      for (const { measurements } of Array.from(routes, (key) => merged.get(key)!)) {
-        for (const startMs of measuredMs)
-          measurements.set(startMs, addMeasurements(measurements.get(startMs), { requests: 0, errors: 0 }));
-      }
-    } catch (error) {
-      unavailable.push({ node: name, reason: errorMessage(error) });
+  const addNode = (json: string, name: string): void => {
+    const rows = parseRows(json, range);
+    // A node speaks only for itself, and for the namespaces that the caller may read.
+    const found = rows.flatMap(({ startMs, namespaceUid: uid, objects }) =>
+      Object.entries(namespaces.has(uid) ? objects : {})
+        .filter(
+          ([object]) =>
+            selectsObject(query, object) && (uid === "" ? object === `Node/${name}` : !object.startsWith("Node/")),
+        )
+        .map(([object, measurement]) => ({
+          key: `${namespaces.get(uid) ?? ""}/${object}`,
+          namespace: namespaces.get(uid),
+          object,
+          startMs,
+          measurement,
+        })),
+    );
+    const seriesCount = new Set([...merged.keys(), ...found.map(({ key }) => key)]).size;
+    if ((seriesCount * (untilMs - sinceMs)) / stepMs > valuesMax)
+      throw new Error("the result is too large; select fewer objects");
+    for (const { key, namespace, object, startMs, measurement } of found) {
+      if (!merged.has(key)) merged.set(key, { namespace, object, measurements: new Map() });
+      const { measurements } = merged.get(key)!;
+      // Every node that mounts a shared volume measures all of it.
+      const combine = object.startsWith("PersistentVolumeClaim/") ? downsample : addMeasurements;
+      measurements.set(startMs, combine(measurements.get(startMs), measurement));
+    }
+    // A node records nothing for a route without requests.
+    const routes = new Set(found.flatMap(({ key, measurement }) => (measurement.requests === undefined ? [] : key)));
+    const measuredMs = new Set(rows.map(({ startMs }) => startMs));
+    for (const { measurements } of Array.from(routes, (key) => merged.get(key)!)) {
+      for (const startMs of measuredMs)
+        measurements.set(startMs, addMeasurements(measurements.get(startMs), { requests: 0, errors: 0 }));
     }
   };
   const isOfNodes = Boolean(query.objects?.length) && query.objects!.every((each) => each.startsWith("Node/"));
   const nodes = listNodes(request).filter(
     ({ metadata }) => !isOfNodes || selectsObject(query, `Node/${metadata.name}`),
   );
-  await Promise.all(nodes.map((node) => turns(() => addNode(node)))).finally(cancelDeadline);
+  const unavailable = await queryNodes(request, { ...nodeMetricsRoute, nodes, path }, addNode);
   for (const { node, reason } of isOfNodes ? [] : await listRemovedNodes(request)) unavailable.push({ node, reason });
 
   const sorted = [...merged].sort(([a], [b]) => compare(a, b)).map(([, each]) => each);

@@ -2,14 +2,7 @@
 import * as v from "valibot";
 import { isNodeReady, parseTime } from "#api/index.ts";
 import { type RouteErrors, routeErrorsAnnotation, routeErrorsMax } from "../api/index.ts";
-import { listNodes, type MonitoringRequest } from "./endpoint.ts";
-
-const gatewayGroup = "gateway.networking.k8s.io";
-const routeResources = {
-  Ingress: { group: "networking.k8s.io", resource: "ingresses" },
-  HTTPRoute: { group: gatewayGroup, resource: "httproutes" },
-  GRPCRoute: { group: gatewayGroup, resource: "grpcroutes" },
-} as const;
+import { listNodes, type MonitoringRequest, routeResources } from "./endpoint.ts";
 
 const reportSchema = v.pipe(
   v.string(),

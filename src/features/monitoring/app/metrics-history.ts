@@ -2,11 +2,11 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { diskReservesOf } from "#app/config/io.ts";
 import type { KubeletEnvironment } from "#app/subprocesses/kubelet/index.ts";
-import { takeRouteTraffic } from "#features/ingress/app/state-socket.ts";
+import { readFailedRequests, takeRouteTraffic } from "#features/ingress/app/state-socket.ts";
 import { type KubeletExtension, RequestError } from "#node/kubelet/public.ts";
 import { MetricsDatabase } from "../node/metrics/database.ts";
 import { MetricsRecorder, writeRouteErrors } from "../node/metrics/recorder.ts";
-import { nodeMetricsRoute } from "../api/kubelet-routes.ts";
+import { nodeFailedRequestsRoute, nodeMetricsRoute } from "../api/kubelet-routes.ts";
 import { MetricsStore } from "../node/metrics/store.ts";
 import { NamespaceUids } from "../node/namespaces.ts";
 
@@ -17,7 +17,10 @@ export function metricsHistoryKubeletExtension({ config, paths, namespaces }: Ku
     return {
       // Nothing else would remove the last report from before monitoring was disabled.
       start: (kubelet) => void kubelet.started.then(() => writeRouteErrors(kubelet, null)),
-      routes: (_kubelet, router) => router.serve(nodeMetricsRoute, refuse),
+      routes(_kubelet, router) {
+        router.serve(nodeMetricsRoute, refuse);
+        router.serve(nodeFailedRequestsRoute, refuse);
+      },
     };
   }
   let store: MetricsStore;
@@ -35,7 +38,10 @@ export function metricsHistoryKubeletExtension({ config, paths, namespaces }: Ku
         disks: () => [...diskReservesOf(config, paths)(), volumes].filter(({ directory }) => existsSync(directory)),
       });
     },
-    routes: (_kubelet, router) => router.serve(nodeMetricsRoute, (query) => store.queryWithCoverage(query)),
+    routes(_kubelet, router) {
+      router.serve(nodeMetricsRoute, (query) => store.queryWithCoverage(query));
+      router.serve(nodeFailedRequestsRoute, (query) => readFailedRequests(paths.ingressSocket, query));
+    },
     problems: () => recorder.problems,
     stop: () => recorder.stop(),
   };

@@ -1,6 +1,10 @@
 /** English texts for the Monitoring tab and the timeline. */
 export const monitoringEnglish = {
   timeline: "Timeline",
+  failedRequests: "Failed requests",
+  failedRequestsHint: "The latest on each node",
+  noFailedRequests: "The proxies remember no failed request in this range.",
+  answeredByApplication: "The application's own response",
   recentProblems: "In the last 24 hours",
   openTimeline: "Full history",
   nothingHappened: "Nothing was recorded in this range.",

@@ -3,6 +3,10 @@ import type { monitoringEnglish } from "./en.ts";
 
 export const monitoringKorean: typeof monitoringEnglish = {
   timeline: "타임라인",
+  failedRequests: "실패한 요청",
+  failedRequestsHint: "노드별 최근 요청",
+  noFailedRequests: "프록시에 남아 있는 이 기간의 실패한 요청이 없습니다.",
+  answeredByApplication: "애플리케이션이 직접 보낸 응답",
   recentProblems: "최근 24시간 동안",
   openTimeline: "전체 기록",
   nothingHappened: "이 기간에 기록된 내용이 없습니다.",

@@ -7,6 +7,7 @@ import { formatRoute } from "#dashboard/model/index.ts";
 import { type MetricsHistory, metricsHistoryPath, type TimelineEntry } from "../api/index.ts";
 import { MetricCharts } from "./charts.tsx";
 import { EventHistory } from "./events.tsx";
+import { FailedRequests } from "./failed-requests.tsx";
 import { LogHistory } from "./logs.tsx";
 import { isPartOf, type MonitoringSubject, workloadOf } from "./model/subject.ts";
 import { RangePicker, useSelectedRange } from "./range-picker.tsx";
@@ -18,6 +19,7 @@ export function Monitoring({ subject }: { readonly subject: MonitoringSubject })
   const selected = useSelectedRange(24);
   const { range, version } = selected;
   const objects = [...workloads, ...others.filter((each) => !each.startsWith("Service/"))];
+  const routes = others.filter((each) => /^(Ingress|HTTPRoute|GRPCRoute)\//.test(each));
   const path = metricsHistoryPath({ namespace, ...range, objects, sum: true });
   const metrics = useAsyncResult(`${version} ${path}`, (signal) => requestJson<MetricsHistory>(path, { signal }));
   const timeline = useTimeline(namespace, selected);
@@ -79,6 +81,9 @@ export function Monitoring({ subject }: { readonly subject: MonitoringSubject })
           <HistoryPlaceholder error={timeline.error} />
         )}
       </Card>
+      {routes.length > 0 && (
+        <FailedRequests key={`requests ${version}`} query={{ namespace, ...range, objects: routes }} />
+      )}
       {!entryKey && logs}
       <EventHistory key={`events ${version}`} subject={subject} workload={workload} range={range} />
     </>

@@ -59,6 +59,7 @@ export {
   type ProxySettings,
   readProxySettings,
   managedIngresses,
+  noGlobalAuthMessage,
   proxySettingsOf,
   thumbprintAnnotation,
 } from "./settings.ts";

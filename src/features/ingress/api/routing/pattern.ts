@@ -60,6 +60,15 @@ export class RouteRegex {
   groups(text: string): readonly string[] {
     return this.#regex.groups(text);
   }
+
+  /** Replaces the first match. `replacement` refers to groups as `$1` or `${1}`. Throws MatchBudgetError. */
+  replace(text: string, replacement: string): string {
+    if (!this.matches(text, { done: 0 })) return text;
+    const { start, end } = this.#regex.find(text, 0, new CostBudget(Infinity))!;
+    const groups = this.groups(text);
+    const expanded = replacement.replaceAll(/\$\{?(\d)\}?/g, (_, index: string) => groups[Number(index)] ?? "");
+    return text.slice(0, start) + expanded + text.slice(end);
+  }
 }
 
 /** Returns the literal prefix of every match. The expression does not have to be valid. */

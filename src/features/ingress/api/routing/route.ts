@@ -40,7 +40,12 @@ export type PathMatch =
    * `prefix` compares whole segments: `/a` matches `/a/b` but not `/ab`. `start` matches both, as nginx does. `suffix`
    * matches a gRPC method in any service.
    */
-  | { readonly type: "exact" | "prefix" | "start" | "suffix"; readonly value: string }
+  | {
+      readonly type: "exact" | "prefix" | "start" | "suffix";
+      readonly value: string;
+      /** `value` is lowercase, and is compared with the request's path in lowercase. */
+      readonly ignoresCase?: true;
+    }
   /**
    * A `pattern` takes precedence over all prefixes. A `startPattern` is ranked among the prefixes by length, as in
    * ingress-nginx.
@@ -101,6 +106,8 @@ export interface Canary {
 /** Filters are listed in the order in which they are applied. */
 export interface RouteFilters {
   readonly clientCertificates?: ClientCertificates | undefined;
+  /** Answers every request with this text and status 503. */
+  readonly maintenance?: string | undefined;
   /** Requests with a larger body are rejected. */
   readonly bodyBytesMax?: number | undefined;
   readonly cors?: Cors | undefined;
@@ -108,6 +115,7 @@ export interface RouteFilters {
   readonly appRoot?: string | undefined;
   /** Responds with a redirect instead of forwarding the request. */
   readonly redirect?: Redirect | undefined;
+  readonly patternRedirect?: PatternRedirect | undefined;
   readonly limits?: RequestLimits | undefined;
   readonly access?: AccessPolicy | undefined;
   readonly rewrite?: { readonly host?: string | undefined; readonly path?: PathRewrite | undefined } | undefined;
@@ -178,6 +186,8 @@ export interface RequestLimits {
   /** Maximum concurrent requests per client. */
   readonly runningMax?: number | undefined;
   readonly exempt?: readonly Cidr[] | undefined;
+  /** ingress-nginx answers with 503. */
+  readonly status: 429 | 503;
 }
 
 export interface AccessPolicy {
@@ -185,6 +195,8 @@ export interface AccessPolicy {
   readonly allow?: readonly Cidr[] | undefined;
   readonly basicAuth?: { readonly users: DataReference; readonly realm: string } | undefined;
   readonly forwardAuth?: ForwardAuth | undefined;
+  /** Uses the cluster's `globalAuth` as `forwardAuth`. */
+  readonly needsGlobalAuth?: boolean | undefined;
   /** Allows a request if any check passes. By default, all must pass. */
   readonly satisfiesAny?: boolean | undefined;
 }
@@ -193,14 +205,16 @@ export interface AccessPolicy {
  * Delegates authentication to another service through a subrequest: 2xx allows the request, and 401 or 403 denies it.
  */
 export interface ForwardAuth {
-  /** As Traefik does, sends X-Forwarded-Method and X-Forwarded-Uri, and passes redirects on to the client. */
+  /** As Traefik does, sends X-Forwarded-Method and X-Forwarded-Uri, and passes a refusal on to the client. */
   readonly isTraefikStyle: boolean;
+  /** An administrator named the service, so it needs no consent of its namespace. */
+  readonly isGlobal?: true;
   readonly url: NginxTemplate;
   readonly method: string;
   /** The client is redirected to this URL after a 401. */
   readonly signIn?: NginxTemplate | undefined;
-  /** Sent to the auth service as X-Auth-Request-Redirect. */
-  readonly returnTo: NginxTemplate;
+  /** Headers to set on the auth subrequest, by lowercase name. */
+  readonly requestHeaders: ReadonlyMap<string, NginxTemplate>;
   /** ConfigMap whose entries are added as headers to the auth subrequest. */
   readonly requestHeadersFrom?: DataReference | undefined;
   /**
@@ -262,6 +276,14 @@ export interface Redirect {
   readonly host?: string | undefined;
   readonly port?: number | undefined;
   readonly path?: PathRewrite | undefined;
+}
+
+/** Redirects a request if replacing the first match changes its URL, as Traefik's `redirectRegex` does. */
+export interface PatternRedirect {
+  readonly pattern: RouteRegex;
+  /** Refers to groups as `$1` or `${1}`. */
+  readonly replacement: string;
+  readonly isPermanent: boolean;
 }
 
 export interface Mirror extends RouteBackend {

@@ -4,9 +4,11 @@ import { builtInIngressClassName } from "#api/kubun/index.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import type { Cidr } from "#lib/base/index.ts";
 import type { AnnotationSupport } from "../kinds/route-report.ts";
+import { readGlobalAuth } from "./annotations/protections.ts";
 import { AnnotationReader } from "./annotations/reader.ts";
 import { classAnnotations } from "./annotations/tables.ts";
 import * as values from "./annotations/values.ts";
+import type { ForwardAuth } from "./route.ts";
 
 /** `spec.controller` of the IngressClasses that kubun serves. */
 export const ingressControllerName = "kubun.dev/ingress";
@@ -33,6 +35,8 @@ export interface ProxySettings {
   /** `hsts` and `compresses` are defaults for all routes. An empty `hsts` disables the header. */
   readonly hsts: string | undefined;
   readonly compresses: boolean;
+  /** The login service for the routes that ask for it. */
+  readonly globalAuth: ForwardAuth | undefined;
   readonly verdicts: readonly AnnotationSupport[];
 }
 
@@ -65,9 +69,14 @@ export function readProxySettings({ metadata }: Draft<IngressClass>): ProxySetti
     floatingAddress: given.own("floating-address", values.ipAddress),
     hsts: given.own("hsts", values.hsts),
     compresses: given.own("compression", values.flag) ?? false,
+    globalAuth: readGlobalAuth(given),
   };
   return { ...settings, verdicts: given.verdicts() };
 }
+
+export const noGlobalAuthMessage =
+  'the routes need a login, and return 503 until an administrator names the login service with "agent annotate ' +
+  'ingressclass kubun kubun.dev/global-auth-url=URL" (docs/guides/login.md)';
 
 /** Falls back to the legacy class annotation. */
 export const ingressClassNameOf = ({ metadata, spec }: Ingress): string | undefined =>

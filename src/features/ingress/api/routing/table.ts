@@ -108,9 +108,10 @@ function matchesValue({ value, pattern }: ValueMatch, found: string | undefined,
   return found !== undefined && (pattern === undefined ? found === value : pattern.matches(found, work));
 }
 
-function matchesPath(match: PathMatch, path: string, work: MatchCost): boolean {
+function matchesPath(match: PathMatch, given: string, work: MatchCost): boolean {
   const { type, value } = match;
-  if (type === "pattern" || type === "startPattern") return match.pattern.matches(path, work);
+  if (type === "pattern" || type === "startPattern") return match.pattern.matches(given, work);
+  const path = "ignoresCase" in match ? given.toLowerCase() : given;
   if (type === "start") return path.startsWith(value);
   if (type === "exact") return path === value;
   if (type === "suffix") return path.endsWith(value);

@@ -1,6 +1,7 @@
 /** Issues certificates for Ingress hosts, from the cluster's ingress CA or from an ACME server. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
+import { untrustedAcmeMessage } from "../../api/untrusted-acme.ts";
 import type { Clock, World } from "#lib/base/index.ts";
 import { fetchOutside } from "#lib/base/io.ts";
 import { constrainCa, createCa, createSigningRequest, issueCertificate } from "#lib/pki/index.ts";
@@ -106,7 +107,11 @@ export function createAcmeClient(
   { email, server, externalAccount }: AcmeSettings,
   account: string,
 ): AcmeClient {
-  const send = (request: Request) => fetchOutside(request, { signal: AbortSignal.timeout(requestMsMax) });
+  const send = (request: Request) =>
+    fetchOutside(request, { signal: AbortSignal.timeout(requestMsMax) }).catch((error: NodeJS.ErrnoException) => {
+      if (!/SELF_SIGNED|UNABLE_TO_(VERIFY|GET_ISSUER)/.test(error.code ?? "")) throw error;
+      throw new Error(untrustedAcmeMessage, { cause: error });
+    });
   return new AcmeClient({ directory: server, email, accountKey: accountOf(account), externalAccount, send, clock });
 }
 

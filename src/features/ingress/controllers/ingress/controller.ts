@@ -25,6 +25,8 @@ const resources = resourceReferences;
 const all = "all";
 const fieldManager = "kubun-ingress-controller";
 
+const problemGraceMs = 3_000;
+
 export const ingressController: ControllerDescriptor<RoutingOptions> = {
   name: "ingress-controller",
   concurrency: 1,
@@ -43,6 +45,8 @@ export const ingressController: ControllerDescriptor<RoutingOptions> = {
     const slices = informers.informer(resources.endpointSlices);
     /** Each problem is reported once while it lasts. */
     let reported: ReadonlySet<string> = new Set();
+    /** When each problem was first seen. A Service and its Ingress change their port one after the other. */
+    let seenMs: ReadonlyMap<string, number> = new Map();
 
     async function createClass(): Promise<void> {
       if (classes.get(builtInIngressClassName) !== undefined) return;
@@ -58,14 +62,22 @@ export const ingressController: ControllerDescriptor<RoutingOptions> = {
 
     async function updateServed(settings: IngressOptions, floatingAddress: string | undefined): Promise<void> {
       const found = source.served;
-      if (found.length === 0) return;
+      if (found.length === 0) {
+        seenMs = new Map();
+        return;
+      }
       const problems = findBackendProblems(source.plan(settings).ingresses, (key) => source.findService(key));
       const byKey = new Map(found.map((each) => [keyOf(each), each]));
-      for (const { key, reason, message } of problems) {
+      const nowMs = context.world.clock.monotonicMs();
+      seenMs = new Map(
+        problems.map(({ key, message }) => [`${key} ${message}`, seenMs.get(`${key} ${message}`) ?? nowMs]),
+      );
+      const lasting = problems.filter(({ key, message }) => nowMs - seenMs.get(`${key} ${message}`)! >= problemGraceMs);
+      for (const { key, reason, message } of lasting) {
         if (reported.has(`${key} ${message}`)) continue;
         recorder.event(byKey.get(key)!, { type: "Warning", reason, message });
       }
-      reported = new Set(problems.map(({ key, message }) => `${key} ${message}`));
+      reported = new Set(lasting.map(({ key, message }) => `${key} ${message}`));
       const ips = floatingAddress ? [floatingAddress] : preferredNodeAddresses(eligibleNodes());
       await Promise.all(found.map((each) => writeStatus(each, ips)));
     }
@@ -128,7 +140,7 @@ export const ingressController: ControllerDescriptor<RoutingOptions> = {
           floatingAddress,
           writeAll([...ingresses.list()].filter(mayHaveLeftoverStatus), clearOwnStatus),
         ]);
-        return undefined;
+        return seenMs.size > reported.size ? { requeueAfterMs: problemGraceMs } : undefined;
       },
     };
   },

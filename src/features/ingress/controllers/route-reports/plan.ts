@@ -6,6 +6,8 @@ import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import type { Gateway, GatewayRoute } from "../../api/kinds/gateway-api.ts";
 import type { ReportedProblem, RouteReport } from "../../api/kinds/route-report.ts";
 import {
+  noGlobalAuthMessage,
+  proxySettingsOf,
   annotationsOfIngress,
   annotationsOfRoute,
   ingressClassNameOf,
@@ -138,13 +140,16 @@ const mayNeedReport = memoizeByObject(
 function problemsOfAnnotations(
   object: KubeObject,
   kind: string,
-  { problemOfData }: RouteReportInput,
+  { problemOfData, classes }: RouteReportInput,
 ): readonly ReportedProblem[] {
-  const { verdicts } = kind === "Ingress" ? annotationsOfIngress(object as Ingress) : annotationsOfRoute(object);
+  const { verdicts, filters } =
+    kind === "Ingress" ? annotationsOfIngress(object as Ingress) : annotationsOfRoute(object);
+  const lacksLogin = filters.access?.needsGlobalAuth && !proxySettingsOf(classes).globalAuth;
   const unusable = new Map(
     requiredDataReferences(object, kind).map((each) => [formatDataReference(each), problemOfData(each)]),
   );
   return [
+    ...(lacksLogin ? [{ reason: "AnnotationRefused", subject: "global-auth-url", message: noGlobalAuthMessage }] : []),
     ...verdicts
       .filter(({ outcome }) => outcome === "refused")
       .map((each) => ({ reason: "AnnotationRefused", subject: each.name, message: annotationSupportMessage(each) })),

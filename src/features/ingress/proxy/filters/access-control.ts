@@ -2,12 +2,13 @@
  * Decides whether a request may reach its backend, based on IP allow and deny lists, basic auth and an auth subrequest.
  */
 import type { Clock } from "#lib/base/index.ts";
-import type { Header, ResponseHead } from "#lib/http/index.ts";
+import type { Header } from "#lib/http/index.ts";
 import type { AccessPolicy, ForwardAuth } from "../../api/routing/index.ts";
 import { errorReply, type LocalReply, redirectTo, withHeaders } from "../local-replies.ts";
 import { isInCidrs } from "../request/forwarded.ts";
 import { expandRequestTemplate, headerOf, type ProxyRequest } from "../request/request.ts";
 import { withoutHeaders } from "./filters.ts";
+import type { AuthResponse } from "./forward-auth.ts";
 import { type PasswordHashes, PasswordVerifier, type PasswordCheckResult } from "./passwords.ts";
 import type { ReferencedData } from "./referenced-data.ts";
 
@@ -26,7 +27,7 @@ export interface AccessControlOptions {
   /**
    * Sends the auth subrequest. Returns undefined if there is no response. `signal` aborts when the client disconnects.
    */
-  readonly ask: (request: ProxyRequest, auth: ForwardAuth, signal: AbortSignal) => Promise<ResponseHead | undefined>;
+  readonly ask: (request: ProxyRequest, auth: ForwardAuth, signal: AbortSignal) => Promise<AuthResponse | undefined>;
 }
 
 const admitted: AccessAllowed = { headers: [], cookies: [] };
@@ -92,18 +93,20 @@ export class AccessControl {
     const named = (...names: readonly string[]) => answer.headers.filter(([name]) => names.includes(name));
     const cookies = named("set-cookie");
     if (answer.status >= 200 && answer.status < 300) return { headers: named(...auth.responseHeaders), cookies };
-    if (auth.isTraefikStyle && answer.status < 400 && named("location").length > 0)
-      return { status: answer.status, headers: named("location", "set-cookie", "cache-control"), body: "" };
     if (answer.status === 401 && auth.signIn)
       return withHeaders(
         redirectTo(302, expandRequestTemplate(auth.signIn, request)),
         named("www-authenticate", "set-cookie"),
       );
-    if (answer.status !== 401 && answer.status !== 403) {
-      return errorReply(head, 500, `The authentication service returned status ${answer.status}.`);
-    }
+    const isRefusal = answer.status === 401 || answer.status === 403;
     // A password would allow the request, so make the browser prompt for a password.
-    if (byPassword && isAccessDenied(byPassword)) return byPassword;
+    if (isRefusal && byPassword && isAccessDenied(byPassword)) return byPassword;
+    // The sign-in page of oauth2-proxy is the body of a 403.
+    if (auth.isTraefikStyle && answer.status < 500) {
+      const headers = answer.headers.filter(([name]) => name !== "content-length" && name !== "date");
+      return { ...answer, headers, cause: "The authentication service answered this request." };
+    }
+    if (!isRefusal) return errorReply(head, 500, `The authentication service returned status ${answer.status}.`);
     const refusal = errorReply(head, answer.status, "The authentication service denied this request.");
     return withHeaders(refusal, [
       ...(answer.status === 401 ? named("www-authenticate") : []),

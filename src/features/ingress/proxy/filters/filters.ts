@@ -1,6 +1,6 @@
 /** Applies a route's header, rewrite and redirect filters, and picks a weighted backend. */
 import type { Header, RequestHead } from "#lib/http/index.ts";
-import type { HeaderChange, PathRewrite, Redirect, WeightedBackend } from "../../api/routing/index.ts";
+import type { HeaderChange, PathRewrite, PatternRedirect, Redirect, WeightedBackend } from "../../api/routing/index.ts";
 import { type LocalReply, redirectTo } from "../local-replies.ts";
 import { normalizeHeaderName } from "../request/forwarded.ts";
 import { encodePath, hasDotSegment, hostFromAuthority } from "../request/request-target.ts";
@@ -75,6 +75,14 @@ export function redirectReply(request: ProxyRequest, to: Redirect): LocalReply {
     to.status,
     `${scheme}://${to.host ?? hostFromAuthority(head.authority)}${port === usual ? "" : `:${port}`}${target}`,
   );
+}
+
+/** Returns undefined if the pattern leaves the URL unchanged. Throws MatchBudgetError. */
+export function patternRedirectReply({ head, client }: ProxyRequest, to: PatternRedirect): LocalReply | undefined {
+  const url = `${schemeOf(client)}://${head.authority}${head.target}`;
+  const location = to.pattern.replace(url, to.replacement);
+  const [temporary, permanent] = head.method === "GET" ? [302, 301] : [307, 308];
+  return location === url ? undefined : redirectTo(to.isPermanent ? permanent : temporary, location);
 }
 
 function changeTarget(request: ProxyRequest, change: PathRewrite | undefined): string {

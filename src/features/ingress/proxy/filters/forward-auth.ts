@@ -19,7 +19,7 @@ import type { ForwardAuth, RouteBackend } from "../../api/routing/index.ts";
 import type { Upstream } from "../exchange.ts";
 import { expandRequestTemplate, type ProxyRequest, schemeOf } from "../request/request.ts";
 import type { RecentFailures } from "../telemetry/recent-failures.ts";
-import { applyHeaderChanges, withoutHeaders } from "./filters.ts";
+import { applyHeaderChanges } from "./filters.ts";
 import type { ReferencedData } from "./referenced-data.ts";
 
 export interface ForwardAuthOptions {
@@ -35,10 +35,15 @@ export interface ForwardAuthOptions {
   readonly toRoute: (about: ProxyRequest, subrequest: RequestHead, stream: ServerStream) => BodyEvents | undefined;
 }
 
+export interface AuthResponse extends Pick<ResponseHead, "status" | "headers"> {
+  /** Empty unless the response is passed on to the client. */
+  readonly body: Uint8Array;
+}
+
 const answerMsMax = 30_000;
 const addressAgeMs = 30_000;
-/** A longer response body is not drained, so its connection is closed instead of reused. */
-const bodyBytesMax = 64 * 1024;
+/** A longer response body is not read, so its connection is closed instead of reused. */
+const bodyBytesMax = 256 * 1024;
 
 export class ForwardAuthClient {
   readonly #options: ForwardAuthOptions;
@@ -58,10 +63,11 @@ export class ForwardAuthClient {
     this.#egress = new EgressGuard({ ...egress, clock, lookup, services: () => services.list() });
   }
 
-  /** Sends the subrequest and returns the response head, or undefined if there is no response. */
-  async ask(request: ProxyRequest, auth: ForwardAuth, signal: AbortSignal): Promise<ResponseHead | undefined> {
+  /** Sends the subrequest and returns the response, or undefined if there is none. */
+  async ask(request: ProxyRequest, auth: ForwardAuth, signal: AbortSignal): Promise<AuthResponse | undefined> {
     const { world, failures } = this.#options;
     const subject = `The authentication service of the ${request.route.owner}`;
+    const setting = auth.isGlobal ? "kubun.dev/global-auth-url on the IngressClass kubun" : "auth-url";
     const answer = new SubrequestResponse();
     const cancel = world.clock.after(answerMsMax, () => answer.fail(new Error("it did not respond in time")));
     signal.addEventListener("abort", () => answer.fail(new Error("the client disconnected")));
@@ -70,17 +76,19 @@ export class ForwardAuthClient {
     try {
       const head = await answer.head;
       if (head.status >= 502) throw new Error(`it returned status ${head.status}`);
+      const isPassedOn = auth.isTraefikStyle && head.status >= 300;
+      const body = isPassedOn ? await answer.body() : new Uint8Array();
       const isUnderstood =
         head.status < (auth.isTraefikStyle ? 400 : 300) || head.status === 401 || head.status === 403;
       if (isUnderstood) failures.end(subject);
       else if (head.status !== 400)
         failures.note(request.route.owner, subject, {
           predicate: `returns status ${head.status}`,
-          remedy: "Correct auth-url: it must return 2xx, 401 or 403.",
+          remedy: `Correct ${setting}: it must return 2xx, 401 or 403.`,
         });
-      return head;
+      return { ...head, body };
     } catch (error) {
-      const remedy = "Start that service, or correct auth-url.";
+      const remedy = `Start that service, or correct ${setting}.`;
       if (!signal.aborted)
         failures.note(request.route.owner, subject, {
           predicate: `is unavailable, so the route returns 503: ${errorMessage(error)}`,
@@ -103,7 +111,7 @@ export class ForwardAuthClient {
     const isFixed = hasFixedHost(auth);
     const [, service, namespace] = /^([^.]+)\.([^.]+)\.svc$/.exec(host.replace(`.${clusterDomain}`, "")) ?? [];
     if (isFixed && service && namespace) {
-      this.#checkConsent(request.route.namespace, { namespace, service });
+      if (!auth.isGlobal) this.#checkConsent(request.route.namespace, { namespace, service });
       return answer.follow(
         toService({ ...request, head, isSubrequest: true }, { namespace, service, port, tls }, answer),
       );
@@ -130,20 +138,25 @@ export class ForwardAuthClient {
       "x-original-url": `${schemeOf(client)}://${head.authority}${head.target}`,
       "x-original-uri": head.target,
       "x-original-method": head.method,
-      "x-auth-request-redirect": expandRequestTemplate(auth.returnTo, request),
       "x-sent-from": "nginx-ingress-controller",
       ...(auth.isTraefikStyle && {
         "x-forwarded-method": head.method,
         "x-forwarded-host": head.authority,
         "x-forwarded-uri": head.target,
       }),
+      ...Object.fromEntries(
+        [...auth.requestHeaders].map(([name, text]) => [name, expandRequestTemplate(text, request)]),
+      ),
     });
-    const own = withoutHeaders(
-      head.headers,
-      about.map(([name]) => name),
-    ).filter(([name]) => name !== "content-length");
+    const own = applyHeaderChanges(
+      head.headers.filter(([name]) => name !== "content-length"),
+      {
+        set: about.flatMap(([name, value]) => (value ? { name, value } : [])),
+        remove: about.map(([name]) => name),
+      },
+    );
     const set = auth.requestHeadersFrom && this.#options.data.headers(auth.requestHeadersFrom);
-    const headers = applyHeaderChanges([...own, ...about], set && { set });
+    const headers = applyHeaderChanges(own, set && { set });
     return { method: auth.method, authority: url.host, target: url.pathname + url.search, headers, hasBody: false };
   }
 }
@@ -160,7 +173,7 @@ function hasFixedHost({ url }: ForwardAuth): boolean {
   return !/^\w+:\/\/[^/?]*\$/.test(text.join(""));
 }
 
-/** Receives the response to an auth subrequest. It keeps the head and discards the body. */
+/** Receives the response to an auth subrequest. */
 class SubrequestResponse implements ServerStream {
   readonly isFull = false;
   readonly #head = Promise.withResolvers<ResponseHead>();
@@ -169,7 +182,15 @@ class SubrequestResponse implements ServerStream {
   readonly ended = this.#end.promise;
   #cancel: ((reason: Error) => void) | undefined;
   #isOver = false;
+  #failure: Error | undefined;
   #bytes = 0;
+  readonly #chunks: Uint8Array[] = [];
+
+  async body(): Promise<Uint8Array> {
+    await this.ended;
+    if (this.#failure) throw this.#failure;
+    return Buffer.concat(this.#chunks);
+  }
 
   /** `events` belong to the handler that serves the subrequest, and are used to cancel it. */
   follow(events: BodyEvents): void {
@@ -193,6 +214,7 @@ class SubrequestResponse implements ServerStream {
 
   fail(reason: Error): void {
     if (this.#isOver) return;
+    this.#failure = reason;
     this.end();
     this.#head.reject(reason);
     this.#cancel?.(reason);
@@ -203,8 +225,9 @@ class SubrequestResponse implements ServerStream {
     if (!head.hasBody) this.end();
   }
 
-  write({ length }: Uint8Array): void {
-    if ((this.#bytes += length) > bodyBytesMax) this.fail(new Error("the response is too long"));
+  write(bytes: Uint8Array): void {
+    if ((this.#bytes += bytes.length) > bodyBytesMax) this.fail(new Error("its response is longer than 256 KiB"));
+    else this.#chunks.push(Uint8Array.from(bytes));
   }
 
   end(_trailers?: readonly Header[]): void {

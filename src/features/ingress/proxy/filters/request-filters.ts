@@ -10,6 +10,7 @@ import {
 } from "../../api/routing/index.ts";
 import { checkClientCertificate } from "../listener/client-certificates.ts";
 import {
+  maintenanceReply,
   errorReply,
   type LocalReply,
   redirectTo,
@@ -29,7 +30,7 @@ import {
   isAccessDenied,
 } from "./access-control.ts";
 import { isPreflight } from "./cors.ts";
-import { redirectReply } from "./filters.ts";
+import { patternRedirectReply, redirectReply } from "./filters.ts";
 import type { ReferencedData } from "./referenced-data.ts";
 import { RequestLimiter } from "./request-limits.ts";
 import { FilteredStream } from "./response-filters.ts";
@@ -48,6 +49,9 @@ export interface FilteredDownstream extends Downstream {
 }
 
 const notServed = 'This route cannot be served as configured. Its owner can run "agent status" to see why.';
+
+const noLoginService =
+  'This route needs a login, but the cluster has no login service. "agent status" says what to do.';
 
 export class RequestFilters {
   readonly #options: RequestFiltersOptions;
@@ -77,7 +81,8 @@ export class RequestFilters {
     const hsts = request.client.isSecure ? (filters.hsts ?? settings.hsts) : undefined;
     const compresses = filters.compresses ?? settings.compresses;
     const { cors, replacements, responseHeadersFrom, access } = filters;
-    const hasAny = hsts || compresses || cors || replacements || responseHeadersFrom || access?.forwardAuth;
+    const asksService = access?.forwardAuth ?? access?.needsGlobalAuth;
+    const hasAny = hsts || compresses || cors || replacements || responseHeadersFrom || asksService;
     if (!hasAny || isPassthrough) return stream;
     const extraHeaders = responseHeadersFrom && this.#options.data.headers(responseHeadersFrom);
     return new FilteredStream(stream, request, {
@@ -96,6 +101,8 @@ export class RequestFilters {
     if (route.isRefused || !this.#references.get(route)!.every((each) => this.#options.data.isUsable(each))) {
       return errorReply(head, 503, notServed);
     }
+    if (route.filters?.access?.needsGlobalAuth && !this.#options.settings().globalAuth)
+      return errorReply(head, 503, noLoginService);
     if (route.needsTls && !client.isSecure) return redirectToTls(head);
     const isMisdirected = (route.isPassthrough ?? false) !== (head.method === "CONNECT");
     return isMisdirected ? errorReply(head, 421, "This host requires a separate TLS connection.") : undefined;
@@ -113,18 +120,18 @@ export class RequestFilters {
       : { ...request, head: { ...request.head, headers: [...request.head.headers, ...result] } };
   }
 
-  /** Returns 503 rather than 429, as ingress-nginx does. */
   #limit(request: ProxyRequest, record: FilteredDownstream["record"]): LocalReply | undefined {
     const limits = request.route.filters?.limits;
     const admission = limits === undefined || request.isSubrequest || this.#limiter.admit(request, limits);
     if (typeof admission === "function") record.onFinish = admission;
-    return admission ? undefined : errorReply(request.head, 503, "This address has sent too many requests.");
+    return admission ? undefined : errorReply(request.head, limits!.status, "This address has sent too many requests.");
   }
 
   #checkAccess(request: ProxyRequest, downstream: Downstream): BodyEvents {
-    const { forwarder } = this.#options;
-    const access = request.route.filters?.access;
-    if (access === undefined) return forwarder.dispatch(request, downstream);
+    const { forwarder, settings } = this.#options;
+    const own = request.route.filters?.access;
+    if (own === undefined) return forwarder.dispatch(request, downstream);
+    const access = own.needsGlobalAuth ? { ...own, forwardAuth: settings().globalAuth } : own;
     const { stream } = downstream;
     const proceed = (decision: RouteAccessDecision): BodyEvents => {
       if (isAccessDenied(decision)) return sendLocalReply(stream, decision);
@@ -156,12 +163,13 @@ function answering({ head }: ProxyRequest, stream: ServerStream, handle: () => B
 
 function localReplyOf(request: ProxyRequest): LocalReply | undefined {
   const { head, client, path } = request;
-  const { bodyBytesMax, cors, appRoot, redirect: to } = request.route.filters ?? {};
+  const { maintenance, bodyBytesMax, cors, appRoot, redirect: to, patternRedirect } = request.route.filters ?? {};
+  if (maintenance !== undefined) return maintenanceReply(head, maintenance);
   if (bodyBytesMax !== undefined && Number(headerOf(head.headers, "content-length") ?? 0) > bodyBytesMax) {
     return errorReply(head, 413, bodyTooLargeMessage(bodyBytesMax));
   }
   if (appRoot !== undefined && path === "/")
     return redirectTo(302, `${schemeOf(client)}://${head.authority}${appRoot}`);
   if (cors && isPreflight(cors, head)) return { status: 204, headers: [], body: "" };
-  return to && redirectReply(request, to);
+  return to ? redirectReply(request, to) : patternRedirect && patternRedirectReply(request, patternRedirect);
 }

@@ -1,14 +1,8 @@
 /** Records what happens to a request, for metrics and the access log. */
 import type { Clock } from "#lib/base/index.ts";
-import type {
-  BodyEvents,
-  Header,
-  InterimResponseHead,
-  RequestHead,
-  ResponseHead,
-  ServerStream,
-} from "#lib/http/index.ts";
+import type { BodyEvents, Header, InterimResponseHead, RequestHead, ServerStream } from "#lib/http/index.ts";
 import type { Backend } from "#node/proxy/index.ts";
+import type { LocalResponseHead } from "../local-replies.ts";
 
 export interface RequestRecord {
   /** As sent by the client. */
@@ -22,6 +16,8 @@ export interface RequestRecord {
   readonly endpoint: Backend | undefined;
   /** 499, as in nginx, if the client disconnected before the response started. */
   readonly status: number;
+  /** Why the proxy answered with an error itself. */
+  readonly cause?: string | undefined;
   /** Byte counts cover only the bodies. */
   readonly receivedBytes: number;
   readonly sentBytes: number;
@@ -43,6 +39,7 @@ export class RecordedStream implements ServerStream, BodyEvents, RequestRecord {
   measured: string | undefined;
   endpoint: Backend | undefined;
   status = 499;
+  cause: string | undefined;
   receivedBytes = 0;
   sentBytes = 0;
   durationMs = 0;
@@ -69,8 +66,9 @@ export class RecordedStream implements ServerStream, BodyEvents, RequestRecord {
     return this.#stream.isFull;
   }
 
-  respond(head: ResponseHead): void {
+  respond(head: LocalResponseHead): void {
     this.status = head.status;
+    this.cause = head.cause;
     // A TLS tunnel cannot carry a local reply.
     if (this.head.method === "CONNECT" && head.status !== 101) return this.abort();
     if (!head.hasBody && head.status !== 101) this.#finish();

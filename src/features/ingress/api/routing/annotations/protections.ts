@@ -11,11 +11,13 @@ export function readAccessPolicy(given: AnnotationReader): AccessPolicy | undefi
   const [allow, olderAllow] = ["allowlist", "whitelist"].map((name) =>
     given.nginx(`${name}-source-range`, values.networks),
   );
+  const forwardAuth = readForwardAuth(given);
   const checks = {
     deny: given.nginx("denylist-source-range", values.networks),
     allow: allow ?? olderAllow,
     basicAuth: readBasicAuth(given),
-    forwardAuth: readForwardAuth(given),
+    forwardAuth,
+    needsGlobalAuth: (given.nginx("enable-global-auth", values.flag) && !forwardAuth) || undefined,
   };
   const satisfiesAny = given.nginx("satisfy", values.oneOf({ any: true, all: false }));
   return Object.values(checks).some((each) => each !== undefined) ? { ...checks, satisfiesAny } : undefined;
@@ -35,18 +37,57 @@ function readForwardAuth(given: AnnotationReader): ForwardAuth | undefined {
   if (url === undefined) return undefined;
   const signIn = given.nginx("auth-signin", values.urlOrPath);
   const parameter = signIn && given.nginx("auth-signin-redirect-param", values.matching(/^[\w.-]+$/, "a name"));
+  const isTraefikStyle = given.own("auth-style", values.oneOf({ nginx: false, traefik: true })) ?? false;
+  // oauth2-proxy prefers this header to X-Forwarded-Host, and would return to the path on its own host.
+  const returnTo =
+    given.nginx("auth-request-redirect", values.urlOrPath) ?? (isTraefikStyle ? [] : parseTemplate("$request_uri")!);
   return {
     url,
-    isTraefikStyle: given.own("auth-style", values.oneOf({ nginx: false, traefik: true })) ?? false,
+    isTraefikStyle,
     method:
       given.nginx("auth-method", values.matching(/^(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)$/, "a method")) ?? "GET",
     signIn: signIn && withReturnParameter(signIn, parameter ?? "rd"),
-    returnTo: given.nginx("auth-request-redirect", values.urlOrPath) ?? parseTemplate("$request_uri")!,
+    requestHeaders: new Map([[returnHeader, returnTo], ...(given.nginx("auth-snippet", headerDirectives) ?? [])]),
     requestHeadersFrom: given.reference("auth-proxy-set-headers", "ConfigMap", "headers"),
     responseHeaders: (given.nginx("auth-response-headers", values.headerNames) ?? []).map((name) => name.toLowerCase()),
     alwaysSetsCookies: given.nginx("auth-always-set-cookie", values.flag) ?? false,
   };
 }
+
+const returnHeader = "x-auth-request-redirect";
+
+/** Reads the login service from the annotations of the IngressClass. */
+export function readGlobalAuth(given: AnnotationReader): ForwardAuth | undefined {
+  const url = given.own("global-auth-url", values.templateLike(/^https?:\/\/[^/ $]+(\/\S*)?$/, "an http or https URL"));
+  if (url === undefined) return undefined;
+  const signIn = given.own("global-auth-signin", values.url);
+  const names = given.own("global-auth-response-headers", values.headerNames) ?? [];
+  return {
+    url,
+    isTraefikStyle: true,
+    isGlobal: true,
+    method: "GET",
+    signIn: signIn && withReturnParameter(signIn, "rd"),
+    requestHeaders: new Map([[returnHeader, []]]),
+    responseHeaders: names.map((name) => name.toLowerCase()),
+    alwaysSetsCookies: false,
+  };
+}
+
+/** The guides of Authentik and Authelia use a snippet only to set a header. */
+const headerDirectives: values.ValueType<readonly (readonly [string, NginxTemplate])[]> = {
+  expected: 'directives such as "proxy_set_header X-Forwarded-Host $http_host;", because kubun executes no snippets',
+  parse(text) {
+    const directives = text.replaceAll(/^[ \t]*#.*$/gm, "").split(";");
+    if (directives.pop()!.trim() !== "" || directives.length > values.headersMax.count) return undefined;
+    const headers = directives.map((each) => {
+      const [, name, , value] = /^proxy_set_header\s+([\w-]+)\s+("?)([^\s"'#\\]*)\2$/.exec(each.trim()) ?? [];
+      const template = name === undefined || /^host$/i.test(name) ? undefined : parseTemplate(value!);
+      return template && ([name!.toLowerCase(), template] as const);
+    });
+    return headers.every((each) => each !== undefined) ? headers : undefined;
+  },
+};
 
 /**
  * Appends the query parameter that tells the sign-in page where to redirect back to, unless the URL already has that
@@ -91,13 +132,17 @@ export function readRateLimits(given: AnnotationReader): RequestLimits | undefin
   const counts = ["rps", "rpm", "connections"].map((name) => given.nginx(`limit-${name}`, values.count) ?? 0);
   const [perSecond = 0, perMinute = 0, runningMax = 0] = counts;
   const multiplier = given.nginx("limit-burst-multiplier", values.numberFrom(1, 1_000_000)) ?? 5;
-  if (counts.every((each) => each === 0)) return undefined;
+  const own = given.own("rate-limit", values.rate);
+  if (!own && counts.every((each) => each === 0)) return undefined;
+  const burst = own && (given.own("rate-limit-burst", values.numberFrom(1, 1_000_000_000)) ?? own.count);
+  const ownRates = own ? [{ perSecond: (1000 * own.count) / own.periodMs, burst: burst! }] : [];
   // nginx allows one request in addition to the burst.
   const rate = (count: number, seconds: number) =>
     count === 0 ? [] : [{ perSecond: count / seconds, burst: count * multiplier + 1 }];
   const [exempt, olderExempt] = ["allowlist", "whitelist"].map((name) => given.nginx(`limit-${name}`, values.networks));
   return {
-    rates: [...rate(perSecond, 1), ...rate(perMinute, 60)],
+    rates: [...rate(perSecond, 1), ...rate(perMinute, 60), ...ownRates],
+    status: own ? 429 : 503,
     runningMax: runningMax || undefined,
     exempt: exempt ?? olderExempt,
   };

@@ -22,6 +22,7 @@ export interface IngressAnnotations extends ParsedAnnotations {
   readonly isForNginx: boolean;
   /** True if the Ingress paths are regular expressions. */
   readonly hasPatterns: boolean;
+  readonly ignoresCase: boolean;
   readonly tlsRedirect: ReturnType<typeof traffic.readTlsRedirect>;
   readonly protocol: traffic.BackendProtocol;
   readonly isPassthrough: boolean;
@@ -51,6 +52,7 @@ export const annotationsOfIngress = (ingress: Ingress): IngressAnnotations =>
     const filters: RouteFilters = {
       ...common,
       ...changes,
+      patternRedirect: traffic.readPatternRedirect(given),
       // ingress-nginx sent HSTS by default, and browsers remember it. Other Ingresses must opt in.
       hsts: common.hsts ?? (hasNginxClass && ingress.spec?.tls?.length ? values.hstsDefault : undefined),
       hasNginxHeaders: isForNginx,
@@ -70,6 +72,7 @@ export const annotationsOfIngress = (ingress: Ingress): IngressAnnotations =>
     const settings = {
       isForNginx,
       hasPatterns: (given.nginx("use-regex", values.flag) ?? false) || given.has(`${nginxPrefix}rewrite-target`),
+      ignoresCase: given.own("ignore-case", values.flag) ?? false,
       tlsRedirect: traffic.readTlsRedirect(given),
       protocol: traffic.readBackendProtocol(given),
       isPassthrough: readPassthrough(given, filters),
@@ -91,6 +94,7 @@ export const annotationsOfRoute = (route: KubeObject): ParsedAnnotations =>
 
 /** Filters that Gateway routes also read from annotations, because the Gateway API has no fields for them. */
 const readCommonFilters = (given: AnnotationReader): RouteFilters => ({
+  maintenance: given.own("maintenance", values.matching(/^.{1,2000}$/s, "a text of 1 to 2,000 characters")),
   bodyBytesMax: readBodyLimit(given),
   limits: readRateLimits(given),
   access: readAccessPolicy(given),
@@ -99,10 +103,11 @@ const readCommonFilters = (given: AnnotationReader): RouteFilters => ({
 });
 
 /** Returns true if the filters must inspect HTTP requests, which TLS passthrough hides. */
-export const needsHttpInspection = ({ access, clientCertificates, bodyBytesMax, redirect }: RouteFilters): boolean =>
-  [access?.basicAuth, access?.forwardAuth, clientCertificates, bodyBytesMax, redirect].some(
-    (each) => each !== undefined,
-  );
+export const needsHttpInspection = ({ access = {}, ...filters }: RouteFilters): boolean =>
+  [
+    ...[access.basicAuth, access.forwardAuth, access.needsGlobalAuth],
+    ...[filters.clientCertificates, filters.bodyBytesMax, filters.redirect, filters.patternRedirect],
+  ].some((each) => each !== undefined);
 
 function readPassthrough(given: AnnotationReader, filters: RouteFilters): boolean {
   const isOn = given.nginx("ssl-passthrough", values.flag) ?? false;

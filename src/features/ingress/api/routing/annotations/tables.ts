@@ -43,6 +43,8 @@ const nginx: readonly AnnotationGroup[] = [
     "auth-url auth-method auth-signin auth-response-headers auth-proxy-set-headers",
     "An unreachable auth service causes 503, not 500. Loopback, link-local and pod addresses are not allowed.",
   ),
+  protecting("enable-global-auth", "It is off by default, and uses the IngressClass's `kubun.dev/global-auth-url`."),
+  protecting("auth-snippet", "It may contain only `proxy_set_header` directives."),
   honored("auth-signin-redirect-param auth-request-redirect auth-always-set-cookie"),
   protecting(
     "auth-tls-secret auth-tls-verify-client auth-tls-match-cn",
@@ -98,11 +100,10 @@ const nginx: readonly AnnotationGroup[] = [
     "A canary receives no requests if it has a security annotation that its main Ingress lacks.",
   ),
   refused(
-    "configuration-snippet server-snippet auth-snippet stream-snippet modsecurity-snippet",
+    "configuration-snippet server-snippet stream-snippet modsecurity-snippet",
     "kubun never executes snippets, and cannot know whether one protects the route",
   ),
   refused("enable-modsecurity enable-owasp-core-rules", "kubun has no web application firewall"),
-  refused("enable-global-auth", "kubun has no global authentication; set auth-url on this Ingress"),
   refused("limit-rate", "kubun cannot limit response bandwidth"),
   refused(
     "global-rate-limit global-rate-limit-window global-rate-limit-key global-rate-limit-ignored-cidrs",
@@ -118,6 +119,7 @@ const nginx: readonly AnnotationGroup[] = [
     auth-keepalive-timeout`,
     "kubun calls the authentication service for every request, over persistent connections",
   ),
+  ignored("server-snippets location-snippets", "ingress-nginx has no such annotation either"),
   ignored("auth-tls-verify-depth proxy-ssl-verify-depth", "kubun accepts a certificate chain of any length"),
   ignored(
     "ssl-ciphers ssl-prefer-server-ciphers proxy-ssl-ciphers proxy-ssl-protocols",
@@ -161,7 +163,8 @@ export const routeAnnotations: AnnotationTables = {
   [kubunAnnotationPrefix]: [
     protecting("max-body-size ssl-redirect rewrite-prefix auth-style"),
     protecting("request-headers request-headers-secret response-headers"),
-    honored("timeout"),
+    protecting("rate-limit rate-limit-burst ignore-case redirect-regex redirect-replacement"),
+    honored("timeout maintenance redirect-permanent"),
     ...forAllRoutes,
   ],
   [traefikPrefix]: [
@@ -181,6 +184,7 @@ export const classAnnotations: AnnotationTables = {
     protecting(
       "class-aliases trusted-proxies proxy-protocol-trusted-cidrs yield-ports-to gateway-ports ca-domains hsts compression",
     ),
+    protecting("global-auth-url global-auth-signin global-auth-response-headers"),
     honored("acme-email acme-server acme-private-names acme-thumbprint acme-tls-challenge floating-address"),
   ],
 };

@@ -52,6 +52,20 @@ function readRedirect(given: AnnotationReader, kind: string, status: number): Ro
   return location && { location, status: given.nginx(`${kind}-redirect-code`, values.numberFrom(300, 308)) ?? status };
 }
 
+export function readPatternRedirect(given: AnnotationReader): RouteFilters["patternRedirect"] {
+  if (!given.has("kubun.dev/redirect-replacement")) return undefined;
+  const pattern = given.own("redirect-regex", unanchoredPattern);
+  const replacement = pattern && given.own("redirect-replacement", groupTemplate);
+  if (pattern === undefined || replacement === undefined) return undefined;
+  return { pattern, replacement, isPermanent: given.own("redirect-permanent", values.flag) ?? false };
+}
+
+/** In Go, `$1x` is the group named `1x`. */
+const groupTemplate = values.matching(
+  /^[!-#%-~]*((\$\d(?!\w)|\$\{\d\})[!-#%-~]*){0,16}$/,
+  "a URL with at most 16 groups such as ${1}",
+);
+
 const sameSite = values.oneOf({ none: "None", lax: "Lax", strict: "Strict" });
 
 export function readAffinity(given: AnnotationReader): CookieAffinity | undefined {

@@ -75,6 +75,15 @@ export const duration: ValueType<number> = {
   parse: (given) => (parseDuration(given)! > 0 ? Math.min(parseDuration(given)!, delayMsMax) : undefined),
 };
 
+export const rate: ValueType<{ readonly count: number; readonly periodMs: number }> = {
+  expected: "a number of requests per period, such as 10/s or 100/5m",
+  parse(given) {
+    const [, count, period = ""] = /^([1-9]\d{0,8})\/(.+)$/.exec(given) ?? [];
+    const periodMs = duration.parse(period.replace(/^(?=[a-z])/, "1"));
+    return periodMs === undefined ? undefined : { count: Number(count), periodMs };
+  },
+};
+
 /** Parses to milliseconds. */
 export const seconds: ValueType<number> = {
   expected: "a number of seconds",

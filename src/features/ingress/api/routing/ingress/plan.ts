@@ -214,7 +214,7 @@ class Planner {
     const [name] =
       Object.entries(metadata.annotations ?? {}).find(
         ([each, value]) =>
-          /^nginx\.ingress\.kubernetes\.io\/(auth-|limit-|\w+list-source)/.test(each) && ofMain[each] !== value,
+          /\/(auth-|enable-global-auth|limit-|rate-limit|\w+list-source)/.test(each) && ofMain[each] !== value,
       ) ?? [];
     return name && `would use the security settings of the ${main.owner}, which differ in ${name}`;
   }

@@ -114,10 +114,11 @@ export function compileIngressPath(
   { path, pathType, isDefault }: IngressRule,
   isAmongPatterns: boolean,
 ): CompiledPath {
-  const { isForNginx, hasPatterns } = annotationsOfIngress(ingress);
+  const { isForNginx, hasPatterns, ignoresCase } = annotationsOfIngress(ingress);
   if (!isForNginx || !isAmongPatterns || (isDefault && !hasPatterns)) {
     const isStart = isForNginx && pathType === "ImplementationSpecific";
-    return { match: { type: pathType === "Exact" ? "exact" : isStart ? "start" : "prefix", value: path } };
+    const type = pathType === "Exact" ? "exact" : isStart ? "start" : "prefix";
+    return { match: ignoresCase ? { type, value: path.toLowerCase(), ignoresCase } : { type, value: path } };
   }
   const isExpression = hasPatterns || pathType === "ImplementationSpecific";
   const text = isExpression ? path : path.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
