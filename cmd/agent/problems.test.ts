@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { untrustedAcmeMessage } from "#features/ingress/api/untrusted-acme.ts";
 import { volumeNodeAffinityFor, localVolumeDriver, resources, snapshotCrds } from "#api/index.ts";
 import { closedPortsCondition, formatClosedPorts, formatKillMessage, type KillCause } from "#api/kubun/index.ts";
 import { planComponentConditions } from "#api/kubun/node-health.ts";
@@ -589,6 +590,7 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
     withApp({ volumeMounts: [{ name: "v", mountPath: "/v" }] }),
   ),
   MountPathConflict: blocked("RunContainerError", 'error mounting "/a" to rootfs at "/b": not a directory'),
+  UlimitTooHigh: blocked("RunContainerError", "set the ulimit nofile to 9:9: operation not permitted"),
   ContainerKilledByProbe: killed("livenessProbe"),
   PostStartHookFailed: killed("postStart hook"),
   ProbeFailing: { pods: [pod("a", running, { spec: withApp({ readinessProbe: { tcpSocket: { port: 80 } } }) })] },
@@ -693,6 +695,10 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   RoutePortConflict: reported("PortTaken"),
   RouteIncomplete: reported("PathConflict"),
   IngressSecretMissing: { ingresses: [ingress({}, [{ secretName: "tls" }])], secrets: [] },
+  AcmeServerUntrusted: {
+    ingresses: [ingress()],
+    ingressEvents: [{ ...event("web", "CertificateFailed"), message: untrustedAcmeMessage }],
+  },
   IngressCertificateFailed: {
     ingresses: [ingress()],
     ingressEvents: [event("web", "CertificateFailed"), event("web", "CertificateIssued", 5, "Normal")],

@@ -1,11 +1,12 @@
 /** Tests `agent compose` features that Docker Compose lacks. test/compose covers the shared features. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { composeProject } from "../compose/project.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testDirectory } from "../support/test-directory.ts";
-import { agentPath, Cluster, skipReason, run } from "./harness.ts";
+import { Cluster, skipReason, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 
 const idle = { image: busyboxImage, init: true, command: "sleep 3600" };
@@ -27,21 +28,7 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
 
   afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-  function project(name: string) {
-    const cwd = join(testDirectory(), name);
-    mkdirSync(cwd);
-    const attempt = (...words: string[]) =>
-      run([agentPath, "compose", ...words], { cwd, env: { KUBECONFIG: cluster.kubeconfig } });
-    const must = async (...words: string[]) => {
-      const result = await attempt(...words);
-      expect(result).toMatchObject({ code: 0 });
-      return result;
-    };
-    const write = (file: object) => writeFileSync(join(cwd, "compose.yaml"), JSON.stringify(file, null, 1));
-    const names = async (kinds: string) =>
-      (await cluster.must(["get", kinds, "-n", name, "-o", "name"])).split("\n").filter(Boolean);
-    return { attempt, must, write, names };
-  }
+  const project = (name: string) => composeProject(cluster, name);
 
   test("one line gives HTTPS, and an update loses no request", async () => {
     const { write, must } = project("site");

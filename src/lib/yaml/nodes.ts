@@ -64,7 +64,19 @@ export function locatePath(
 }
 
 function childOf(node: YamlNode, step: string | number): YamlPair | undefined {
-  if (node.type === "mapping") return node.pairs.findLast(({ key }) => key.type === "scalar" && key.text === step);
+  if (node.type === "mapping") {
+    const pairOf = (name: string | number) =>
+      node.pairs.findLast(({ key }) => key.type === "scalar" && key.text === name);
+    const merged = pairOf("<<")?.value;
+    const sources = merged?.type === "sequence" ? merged.items : merged ? [merged] : [];
+    return (
+      pairOf(step) ??
+      sources
+        .values()
+        .map((each) => childOf(each, step))
+        .find(Boolean)
+    );
+  }
   const item = node.type === "sequence" && typeof step === "number" ? node.items[step] : undefined;
   return item && { key: item, value: item };
 }

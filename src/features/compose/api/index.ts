@@ -1,3 +1,4 @@
+export { composeFileSchema } from "./convert/extension.ts";
 export { serviceImageOf } from "./convert/container.ts";
 export { localPortsAnnotation, sharedDirectoriesAnnotation, type TargetCluster } from "./convert/context.ts";
 export { type ConvertedProject, convertProject, objectsInApplyOrder } from "./convert/convert.ts";
@@ -16,7 +17,14 @@ export { selectsProject } from "./load/variable-origins.ts";
 export { loadPastedProject, pastedProjectNameOf } from "./load/pasted.ts";
 export { withDependencies } from "./load/selection.ts";
 export { parseCommand } from "./load/short-forms.ts";
-export { composeAnnotations, composeLabels, toDnsLabel, pathOnNode, composeServiceOf } from "./names.ts";
+export {
+  composeAnnotations,
+  composeLabels,
+  toDnsLabel,
+  pathOnNode,
+  composeServiceOf,
+  projectSelector,
+} from "./names.ts";
 export {
   type ServiceBuildConfig,
   type ComposeService,

@@ -42,6 +42,7 @@ export interface ComposeService {
   readonly expose?: readonly string[];
   /** Entries have the form `name=address`. */
   readonly extra_hosts?: readonly string[];
+  readonly gpus?: "all" | readonly DeviceRequest[];
   readonly group_add?: readonly string[];
   readonly healthcheck?: Healthcheck;
   readonly hostname?: string;
@@ -123,6 +124,16 @@ interface Resources {
   readonly cpus?: number;
   readonly memory?: string;
   readonly pids?: number;
+  readonly devices?: readonly DeviceRequest[];
+}
+
+export interface DeviceRequest {
+  readonly driver?: string;
+  /** -1 also means all. */
+  readonly count?: number | string;
+  readonly device_ids?: readonly string[];
+  readonly capabilities?: readonly string[];
+  readonly options?: object;
 }
 
 export interface Healthcheck {

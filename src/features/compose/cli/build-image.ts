@@ -3,7 +3,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { type Io, UsageError } from "#cli/index.ts";
 import { uploadImageArchive } from "#features/registry/cli/send-archive.ts";
-import { temporaryDirectory } from "#lib/base/io.ts";
+import { runProgram, temporaryDirectory } from "#lib/base/io.ts";
 import { localRegistry, normalizeImageName } from "#node/runtime/images/index.ts";
 import { builtImageNameOf, type ImagePins } from "#features/releases/api/index.ts";
 import { readReleaseSource } from "#features/releases/cli/index.ts";
@@ -11,6 +11,7 @@ import { isDigestReference } from "#api/index.ts";
 import {
   type LoadedProject,
   type Project,
+  type ProjectHandle,
   readProjectPins,
   releaseContextOf,
   type ServiceBuildConfig,
@@ -33,6 +34,22 @@ const builders = ["docker", "podman", "buildah"];
  * the pods.
  */
 const builderDefaults = { BUILDAH_FORMAT: "docker", BUILDAH_LAYERS: "true" };
+
+/** Passes over a Docker client without a daemon, unless there is no other builder. */
+async function findBuilder(): Promise<string | undefined> {
+  const [first, second] = builders.filter((each) => Bun.which(each));
+  if (first !== "docker" || second === undefined) return first;
+  return runProgram([first, "info"], { timeoutMs: 20_000 }).then(
+    () => first,
+    () => second,
+  );
+}
+
+/** Returns the cluster's platform, if this machine would build for another. */
+async function foreignPlatformOf({ client }: ProjectHandle): Promise<string | undefined> {
+  const { platform } = (await (await client.raw("/version")).json()) as { platform?: string };
+  return platform === `linux/${process.arch === "x64" ? "amd64" : process.arch}` ? undefined : platform;
+}
 
 /** Returns the service that builds the image, if any. */
 export const buildingServiceOf = (project: Project, image: string): string | undefined =>
@@ -83,7 +100,7 @@ async function buildImage(
 ): Promise<string> {
   const { project } = loaded;
   const service = project.services[name]!;
-  const builder = process.env["KUBUN_BUILDER"] || builders.find((each) => Bun.which(each));
+  const builder = process.env["KUBUN_BUILDER"] || (await findBuilder());
   if (builder === undefined) {
     throw new UsageError(
       `${name} has a build section, but no image builder was found; install one of ${builders.join(", ")}, or specify an image`,
@@ -107,10 +124,13 @@ async function buildImage(
       signal: io.signal,
     });
     if ((await child.exited) !== 0)
-      throw new UsageError(`"${builder} ${args[0]}" failed for ${name}; see its output above`);
+      throw new UsageError(
+        `"${builder} ${args[0]}" failed for ${name}; see its output above, or choose another builder with KUBUN_BUILDER`,
+      );
   };
   const args = buildArgs(loaded, service.build!, { ...flags, directory: directory.path, builder });
-  await run(["build", ...tags, ...(service.platform ? ["--platform", service.platform] : []), ...args]);
+  const platform = service.platform ?? (await foreignPlatformOf(handle));
+  await run(["build", ...tags, ...(platform ? ["--platform", platform] : []), ...args]);
   await run(
     builder.endsWith("buildah")
       ? ["push", reference, `docker-archive:${archive}:${reference}`]

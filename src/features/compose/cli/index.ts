@@ -39,6 +39,7 @@ export const composeCommands: readonly CommandEntry[] = [
       { name: "cp", load: async () => (await import("./cp.ts")).composeCpCommand },
       { name: "config", load: async () => (await import("./config.ts")).composeConfigCommand },
       { name: "convert", load: async () => (await import("./convert.ts")).composeConvertCommand },
+      { name: "schema", load: async () => (await import("./schema.ts")).composeSchemaCommand },
       ...unsupportedCommands,
     ]),
 ];

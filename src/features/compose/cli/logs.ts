@@ -1,6 +1,7 @@
 import { logQueryOf } from "#cli/commands/index.ts";
-import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
+import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { takeProjectSnapshot } from "../api/index.ts";
+import { printFailedRequests } from "./failed-requests.ts";
 import { projectFlags } from "./flags.ts";
 import { ProjectLogs } from "./follow-logs.ts";
 import { connectToProject, projectNameOf } from "./project.ts";
@@ -15,13 +16,15 @@ const syntax = defineCommand("logs [service...]", "show container logs")
   .option("-t, --timestamps", "show timestamps")
   .option("--no-log-prefix", "do not print container names")
   .option("--no-color", "do not use colors")
+  .option("--failed-requests", "list the latest requests that the routes answered with 4xx or 5xx, and why")
+  .outputs("table", "json", "yaml")
   .with(
     unsupportedFlags({
       "--until <time>": 'use "agent logs deploy/SERVICE --history --until TIME"',
       "--index <number>": 'use "agent logs POD"',
     }),
   )
-  .examples("agent compose logs -f", "agent compose logs --tail 20 db");
+  .examples("agent compose logs -f", "agent compose logs --tail 20 db", "agent compose logs --failed-requests web");
 
 type Options = OptionsOf<typeof syntax, "since" | "timestamps">;
 
@@ -29,7 +32,10 @@ export const composeLogsCommand = syntax.runs("non-destructive", composeLogs);
 
 async function composeLogs(io: Io, services: readonly string[], options: Options): Promise<void> {
   const query = logQueryOf({ ...options, tail: options.tail === "all" ? undefined : options.tail });
+  if (options.failedRequests ? options.follow : options.output)
+    throw new UsageError("-o needs --failed-requests, which cannot be used with --follow");
   const { handle } = await connectToProject(io, options, projectNameOf(options, services));
+  if (options.failedRequests) return printFailedRequests(io, handle, { services, query }, options);
   const logs = new ProjectLogs(io, handle, {
     services,
     query,

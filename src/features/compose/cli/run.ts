@@ -1,3 +1,4 @@
+import { joinNetworkAnnotation, sharedNetworkAnnotation } from "#api/kubun/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { aliasesAnnotation, type Draft } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
@@ -111,7 +112,7 @@ function oneOffPod({ services, namespace }: ConvertedProject, name: string, opti
   const { metadata, spec } = serviceTemplateOf(services.get(name)!.workload);
   const { [composeLabels.service]: label, ...labels } = metadata!.labels!;
   // The service's names must lead to the service, as in `run db psql -h db`.
-  const { [aliasesAnnotation]: _aliases, ...annotations } = metadata!.annotations!;
+  const { [aliasesAnnotation]: _aliases, [sharedNetworkAnnotation]: _network, ...annotations } = metadata!.annotations!;
   const { ports: _, readinessProbe: __, lifecycle, ...container } = spec!.containers[0]!;
   const streams = options.detach ? {} : { stdin: true, stdinOnce: true, tty: usesTerminal(options) };
   const own = {
@@ -130,7 +131,7 @@ function oneOffPod({ services, namespace }: ConvertedProject, name: string, opti
     spec: {
       ...spec,
       hostname: undefined,
-      affinity: spec!.affinity?.nodeAffinity && spec!.affinity,
+      affinity: (spec!.affinity?.nodeAffinity ?? annotations[joinNetworkAnnotation]) ? spec!.affinity : undefined,
       restartPolicy: "Never",
       containers: [own],
     },

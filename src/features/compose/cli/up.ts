@@ -1,3 +1,4 @@
+import { registerAcmeEmail } from "#features/ingress/api/acme-email.ts";
 import { executePlan } from "#cli/commands/index.ts";
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { formatUserCommand } from "#cli/output/index.ts";
@@ -46,6 +47,7 @@ const syntax = defineCommand("up [service...]", "start or update the services, a
   .repeatable("--scale <service=number>", "number of pods for a service; repeatable")
   .option("--abort-on-container-exit", "stop all services when any container exits")
   .option("--exit-code-from <service>", "stop all services when this one exits, and return its exit code")
+  .option("--acme-email <address>", "get certificates from Let's Encrypt for all of the cluster's hosts")
   .with(riskFlag)
   .option("--remove-orphans", "remove the services that the files do not define")
   .option("--quiet-build", "do not print the builder's progress")
@@ -100,11 +102,13 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
   const waits = options.wait === true;
   const finish: ProjectDeployment["finish"] = async (conversion, deploy) => {
     const start = async (): Promise<void> => {
+      if (options.acmeEmail !== undefined)
+        io.error(await registerAcmeEmail(connection.handle.client, options.acmeEmail));
       const number = await deploy(conversion);
       if (number) notify(describeNewRelease(number, waits, "agent compose history"));
       if (services.some((name) => project.services[name]!.ports?.length))
         io.error(await describePublishedPorts(connection.handle, number !== undefined));
-      io.error(describeAddresses(conversion, services));
+      io.error(describeAddresses(conversion, services, options.acmeEmail !== undefined));
     };
     if (options.detach || waits) return start();
     const shown = named.filter((name) => project.services[name]!.attach !== false);
@@ -115,12 +119,15 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
   );
 }
 
-function describeAddresses({ services }: ConvertedProject, names: readonly string[]): string {
+function describeAddresses({ services }: ConvertedProject, names: readonly string[], hasAcme: boolean): string {
   const lines = names.flatMap((name) => services.get(name)!.urls.map((url) => `${name} is at ${url}\n`));
   if (lines.length === 0) return "";
   const hosts = names.flatMap((name) => services.get(name)!.urls).map((url) => URL.parse(url)?.hostname ?? "");
   const isPrivate = hosts.every((host) => isInDomains(host, privateDomains));
-  const limit = isPrivate ? "" : `For that CA to sign for a public domain, ${caDomainsRemedy}.\n`;
+  if (hasAcme && !isPrivate) return `\n${lines.join("")}"agent status" reports any host that gets no certificate.\n`;
+  const limit = isPrivate
+    ? ""
+    : `For that CA to sign for a public domain, ${caDomainsRemedy}.\nTo set up Let's Encrypt, add --acme-email ADDRESS.\n`;
   return `\n${lines.join("")}Unless you have set up Let's Encrypt or your own certificates, clients must trust: ${formatUserCommand("agent certs ingress-ca")}\n${limit}`;
 }
 

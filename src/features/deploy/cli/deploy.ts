@@ -1,4 +1,5 @@
 /** `agent deploy`: takes an image to an HTTPS URL in one command. It writes ordinary objects, as `apply` does. */
+import { registerAcmeEmail } from "#features/ingress/api/acme-email.ts";
 import { type Application, applicationManifestsOf } from "#api/application/index.ts";
 import { type ObjectName, resourceReferences } from "#api/client/index.ts";
 import { dumpYaml, isReason } from "#api/index.ts";
@@ -165,7 +166,7 @@ async function deploy(
     const source = await withProgress(io, `pulling ${application.image}`, ({ error }) =>
       withPinnedImage(applicationOf({ error }), application, { ...checkout, change }),
     );
-    await registerAcmeEmail(run);
+    if (options.acmeEmail !== undefined) io.out(await registerAcmeEmail(run.session.client, options.acmeEmail));
     try {
       const number = await withConsent((consent) =>
         withProgress(io, `starting ${name}`, ({ out, error }) =>
@@ -185,13 +186,6 @@ async function deploy(
   const isDry = dryRun !== "none";
   const command = { risks: findRisks(state, declaration), describe: isDry ? preview : undefined, apply };
   return executePlan(io, { yes: options.yes, dryRun: isDry }, () => releasePlanOf(io, options, command));
-}
-
-async function registerAcmeEmail({ io, session, options: { acmeEmail } }: Run): Promise<void> {
-  if (acmeEmail === undefined) return;
-  const patch = { metadata: { annotations: { "kubun.dev/acme-email": acmeEmail } } };
-  await session.client.patch(resourceReferences.ingressClasses, { name: "kubun" }, patch, { type: "merge" });
-  io.out("ingressclass.networking.k8s.io/kubun annotated: all hosts get certificates from Let's Encrypt\n");
 }
 
 /**

@@ -7,6 +7,7 @@ const startFailures: ReadonlySet<string> = new Set<keyof typeof healthProblemDef
   "ImagePullRateLimited",
   "ContainerConfigInvalid",
   "ContainerNotStarted",
+  "UlimitTooHigh",
   "ContainerNotCreated",
   "ImageNotPresent",
   "ImageNameInvalid",

@@ -314,7 +314,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   ResourcesInsufficient: {
     what: "파드의 요청만큼 {resource} 여유가 있는 노드가 없습니다.",
     remedy:
-      '요청을 낮추거나, 다른 파드를 줄이거나, 이 리소스가 있는 노드를 추가하세요. 요청 없이 제한만 지정하면 그 값이 요청이 됩니다. 단위도 확인하세요. "cpu: 500"은 500코어, "500m"은 0.5코어입니다.',
+      '요청을 낮추거나, 다른 파드를 줄이거나, 이 리소스가 있는 노드를 추가하세요. 요청 없이 제한만 지정하면 그 값이 요청이 됩니다. 단위도 확인하세요. "cpu: 500"은 500코어, "500m"은 0.5코어입니다. GPU는 제조사의 디바이스 플러그인이 실행되어야 노드에 나타납니다.',
   },
   NodeSelectorUnmatched: {
     what: "파드의 nodeSelector 또는 노드 어피니티가 요구하는 레이블을 가진 노드가 없습니다.",
@@ -401,6 +401,10 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
     what: "{container} 컨테이너가 파일 위에 디렉터리를, 또는 디렉터리 위에 파일을 마운트합니다.",
     remedy:
       "파일 하나를 마운트하려면 mountPath에 파일의 전체 경로를, subPath에 볼륨 안의 정확한 키나 이름을 지정하세요. 존재하지 않는 subPath는 디렉터리가 됩니다.",
+  },
+  UlimitTooHigh: {
+    what: "{container} 컨테이너가 노드에서 허용하는 것보다 높은 {name} 제한을 요청합니다.",
+    remedy: "ulimits의 값을 노드의 제한 이하로 낮추거나 제거하세요. soft 제한은 hard 제한을 넘을 수 없습니다.",
   },
   ContainerNotCreated: {
     what: "컨테이너 런타임이 {container} 컨테이너를 준비할 수 없습니다.",

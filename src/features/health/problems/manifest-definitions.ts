@@ -60,7 +60,7 @@ export const manifestProblemDefinitions = {
     severity: "critical",
     what: "No eligible node has enough free {resource} for the pod's requests.",
     remedy:
-      'Lower its requests, remove other pods, or add a node that has this resource. A limit without a request also counts as the request. Check the units: "cpu: 500" is 500 cores, and "500m" is half a core.',
+      'Lower its requests, remove other pods, or add a node that has this resource. A limit without a request also counts as the request. Check the units: "cpu: 500" is 500 cores, and "500m" is half a core. A node offers a GPU only once its vendor\'s device plugin runs.',
   },
   NodeSelectorUnmatched: {
     severity: "critical",
@@ -164,6 +164,11 @@ export const manifestProblemDefinitions = {
     what: "Container {container} mounts a directory onto a file, or a file onto a directory.",
     remedy:
       "To mount one file, set mountPath to the file's full path, and subPath to its exact key or name in the volume. A subPath that does not exist becomes a directory.",
+  },
+  UlimitTooHigh: {
+    severity: "critical",
+    what: "Container {container} asks for a higher {name} limit than its node allows.",
+    remedy: "Lower it under ulimits to the node's limit, or remove it. A soft limit may not exceed its hard limit.",
   },
   ContainerNotCreated: {
     severity: "critical",

@@ -194,7 +194,7 @@ export class ManifestService {
     const parsed = parse(text);
     const wanted = { os: "linux", architecture: this.#of.architecture };
     const refuse = (platforms: readonly string[]) => {
-      const message = `the image is for ${platforms.join(" and ")}, and this server is linux/${wanted.architecture}; build it with --platform linux/${wanted.architecture}, or push it to a server with a matching architecture`;
+      const message = `the image is for ${platforms.join(" and ")}, and this server is linux/${wanted.architecture}; build it with --platform linux/${wanted.architecture}, or with that "platform" in a Compose file, or push it to a server with a matching architecture`;
       return new RegistryError("MANIFEST_INVALID", message);
     };
     if (parsed.type === "index") {

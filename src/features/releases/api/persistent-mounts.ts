@@ -13,7 +13,7 @@ export function persistentMountsOf(workload: KubeObject) {
   const { containers = [], volumes = [] } = podTemplateOf(workload)?.spec ?? {};
   const mounts = containers.flatMap(({ volumeMounts = [] }) => volumeMounts);
   return mounts.flatMap(({ name, mountPath, readOnly, subPath = "" }) => {
-    const { persistentVolumeClaim, hostPath, nfs } = volumes.find((each) => each.name === name) ?? {};
+    const { persistentVolumeClaim, hostPath, nfs, flexVolume } = volumes.find((each) => each.name === name) ?? {};
     const claimName = persistentVolumeClaim?.claimName;
     const pathIn = (root: string | undefined) => normalizeHostPath(`${root}/${subPath}`);
     // Devices and time zones hold no data.
@@ -21,6 +21,7 @@ export function persistentMountsOf(workload: KubeObject) {
     const location =
       (claimName && `the volume ${claimName}${subPath && pathIn("")}`) ??
       (hostPath && `${assignedNodeOf(workload)}:${pathIn(hostPath.path)}`) ??
+      (flexVolume && `smb:/${pathIn(flexVolume.options?.["source"])}`) ??
       (nfs && `nfs://${nfs.server}${pathIn(nfs.path)}`);
     return location === undefined ? [] : { mountPath, readOnly, claimName, location };
   });

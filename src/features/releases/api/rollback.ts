@@ -151,6 +151,8 @@ function withVariablesOf(
   };
   const objects = cloneJson([...release, ...current.filter(isImmutableConfig)]).flatMap((manifest) => {
     const live = findObject(current, manifest);
+    // The passwords and headers of a route.
+    if (live?.kind === "Secret" && !isImmutableConfig(live)) return [live];
     for (const volume of podOf(manifest)?.volumes ?? []) {
       const liveVolume = podOf(live)?.volumes?.find(({ name }) => name === volume.name);
       if (liveVolume?.secret && volume.name.startsWith(variableVolumePrefix)) volume.secret = liveVolume.secret;

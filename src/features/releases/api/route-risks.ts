@@ -15,11 +15,13 @@ interface Route {
 }
 
 const settingOf = ({ metadata }: KubeObject, ...keys: string[]): string | undefined =>
-  keys.map((key) => metadata.annotations?.[`nginx.ingress.kubernetes.io/${key}`]).find(Boolean);
+  keys
+    .map((key) => metadata.annotations?.[`nginx.ingress.kubernetes.io/${key}`])
+    .find((value) => value && value !== "false");
 
 const protections = {
   password: ["auth-type"],
-  "external authentication": ["auth-url"],
+  "external authentication": ["auth-url", "enable-global-auth"],
   "client certificates": ["auth-tls-secret"],
   "allow list": ["allowlist-source-range", "whitelist-source-range"],
   "deny list": ["denylist-source-range"],

@@ -17,7 +17,8 @@ import { assignedNodeOf } from "#features/releases/api/index.ts";
 import { isWithinDirectory, portablePath } from "../load/local-paths.ts";
 import type { ProjectFileSystem, ServiceVolume, YamlPath } from "../model.ts";
 import { composeAnnotations, composeServiceOf, pathOnNode, shortHash, toDnsLabel } from "../names.ts";
-import { localNodeOf, omitEmptyFields, type ServiceContext, type ServiceExtension } from "./context.ts";
+import { localNodeOf, omitEmptyFields, type ServiceContext } from "./context.ts";
+import type { ServiceExtension } from "./extension.ts";
 import { claimOf, type ConvertedMount } from "./mounts.ts";
 import { serviceTemplateOf } from "./pod-template.ts";
 import { uploadOf } from "./uploads.ts";
@@ -46,7 +47,7 @@ export function bindOf(
   if (/(^|\/)(docker|podman)\.sock$/.test(source)) {
     return notes.reject(
       path,
-      `${source} is the Docker socket, which the cluster does not have; use the Kubernetes API instead`,
+      `${source} is the Docker socket, which the cluster does not have; ${socketAdviceOf(context)}`,
     );
   }
   const mountPropagation = propagations[bind?.propagation ?? ""];
@@ -64,6 +65,14 @@ export function bindOf(
       path,
     );
   return relativeBindOf(context, { source, mount, at: path }, node);
+}
+
+function socketAdviceOf({ name, service: { image = "" } }: ServiceContext): string {
+  if (/(^|\/)(traefik|caddy-docker-proxy)\b/.test(image))
+    return `remove the service ${name}: kubun's own proxy reads the other services' labels. If it defines middlewares, move those labels to a service that uses them`;
+  if (/nginx-?proxy|acme-companion|docker-gen/.test(image))
+    return `remove the service ${name}, and replace each VIRTUAL_HOST with x-kubun.host`;
+  return `remove this mount if ${name} works without it, or else the service`;
 }
 
 /** Returns the service's node if it sees a path of the user's machine at the same location. */

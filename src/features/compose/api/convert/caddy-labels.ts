@@ -1,18 +1,29 @@
 /**
- * Parses the labels of caddy-docker-proxy. Only a site that consists of `reverse_proxy` is supported, so Caddy's
- * matchers and directive order never decide what is served.
+ * Parses the labels of caddy-docker-proxy. Only a site that consists of `reverse_proxy` or `redir` is supported, so
+ * Caddy's matchers and directive order never decide what is served.
  *
  * @see https://caddyserver.com/docs/caddyfile/concepts#addresses
  */
-import { canonicalHost, type LabeledService, type LabelRoute, type UnsupportedRoute } from "./proxy-labels.ts";
+import type { StringMapping } from "../model.ts";
+import {
+  canonicalHost,
+  type LabeledService,
+  type LabelOutcome,
+  protocolOptions,
+  redirectOptions,
+} from "./proxy-labels.ts";
 
-export function caddyRoutes(services: readonly LabeledService[]): readonly (LabelRoute | UnsupportedRoute)[] {
+export function caddyRoutes(services: readonly LabeledService[]): readonly LabelOutcome[] {
   const isBound = services.some(({ labels }) => labels.keys().some((key) => /^caddy(_\d+)?\.default_bind/.test(key)));
   return services.flatMap((service) =>
-    service.labels
-      .keys()
-      .filter((key) => /^caddy(_\d+)?$/.test(key))
-      .flatMap((label) => siteRoutes(service, label, isBound)),
+    service.labels.keys().flatMap((label): readonly LabelOutcome[] => {
+      const [, site, directive] = /^(caddy(?:_\d+)?)(?:\.(.*))?$/s.exec(label) ?? [];
+      if (site === undefined) return [];
+      const origin = { proxy: "caddy", service: service.name, label } as const;
+      if (!service.labels.get(site)?.trim()) return [{ ...origin, why: "kubun reads only sites, not global options" }];
+      if (directive === "tls") return [{ ...origin, why: "the cluster decides who issues certificates" }];
+      return directive === undefined ? siteRoutes(service, label, isBound) : [];
+    }),
   );
 }
 
@@ -20,14 +31,17 @@ function siteRoutes(
   { name: service, labels }: LabeledService,
   label: string,
   isBound: boolean,
-): readonly (LabelRoute | UnsupportedRoute)[] {
+): readonly LabelOutcome[] {
   const origin = { proxy: "caddy", service, label } as const;
   const site = labels.below(label);
-  const upstream = /^\{\{\s*upstreams(?:\s+(https?))?(?:\s+(\d+))?\s*\}\}$/.exec(site.get("reverse_proxy") ?? "");
-  const other = site.keys().find((key) => !/^(reverse_proxy|tls|encode)$/.test(key));
+  const upstream = /^\{\{\s*upstreams(?:\s+(https?|h2c))?(?:\s+(\d+))?\s*\}\}$/.exec(site.get("reverse_proxy") ?? "");
+  const other = site.keys().find((key) => !/^(reverse_proxy|redir|tls|encode)$/.test(key));
+  const redirect = redirectOf(site.get("redir") ?? "");
   const ofSite = [
     other && `kubun has no equivalent of ${label}.${other}`,
-    !upstream && "kubun supports reverse_proxy only with {{upstreams PORT}}",
+    site.get("redir") === undefined
+      ? !upstream && "kubun supports reverse_proxy only with {{upstreams PORT}}"
+      : !redirect && "kubun supports redir only with a URL, which may end in {uri}, and a status",
     isBound && "kubun does not know who can reach the address in default_bind",
   ].find(Boolean);
   const addresses = labels.get(label)!.match(/[^\s,]+/g) ?? [];
@@ -47,8 +61,21 @@ function siteRoutes(
     ].find(Boolean);
     // A site without a host gets only the requests that no other site matches.
     if (reason) return { ...origin, hosts: host === "" ? [] : [host], reason };
-    const isTls = upstream![1] === "https";
-    const backend = { service, port: upstream![2] ?? (isTls ? "443" : "80"), isTls };
-    return { ...origin, host, path: "/", priority: 0, scheme: isPlain ? "http" : "https", backend };
+    const [, protocol = "http", upstreamPort = protocol === "https" ? "443" : "80"] = upstream ?? [];
+    const options = {
+      ...(protocol !== "http" && protocolOptions(protocol as "https" | "h2c")),
+      ...(site.get("encode") !== undefined && { "kubun.dev/compression": "true" }),
+      ...redirect,
+    };
+    const backend = { service, port: upstreamPort };
+    return { ...origin, host, path: "/", priority: 0, scheme: isPlain ? "http" : "https", backend, options };
   });
+}
+
+/** @see https://caddyserver.com/docs/caddyfile/directives/redir */
+function redirectOf(text: string): StringMapping | undefined {
+  const [, url, uri, code = "302"] =
+    /^(https?:\/\/[!#%-z~]+)(\{uri\})?(?:\s+(30[0-8]|permanent|temporary))?$/.exec(text.trim()) ?? [];
+  const status = code === "permanent" ? 301 : Number(code) || 302;
+  return url === undefined ? undefined : redirectOptions(url + (uri ? "$request_uri" : ""), status);
 }

@@ -4,6 +4,7 @@ import type { Container, Probe, ResourceRequirements, Secret, SecurityContext, S
 import { parseComposeDuration } from "../load/short-forms.ts";
 import { toDnsLabel } from "../names.ts";
 import { omitEmptyFields, type ServiceContext } from "./context.ts";
+import { gpuLimitsOf } from "./gpus.ts";
 import { SecretValues } from "./secret-values.ts";
 
 export interface ConvertedContainer {
@@ -129,7 +130,8 @@ function healthOf(
  * Sets explicit zero requests. Kubernetes would otherwise default the requests to the limits, whereas a Docker limit
  * reserves nothing.
  */
-function resourcesOf({ service }: ServiceContext): ResourceRequirements {
+function resourcesOf(context: ServiceContext): ResourceRequirements {
+  const { service } = context;
   const { limits = {}, reservations = {} } = service.deploy?.resources ?? {};
   const ofQuota = service.cpu_quota === undefined ? undefined : service.cpu_quota / (service.cpu_period || 100_000);
   const cpu = (cpus: number | undefined) => (cpus !== undefined && cpus > 0 ? `${Math.ceil(cpus * 1000)}m` : undefined);
@@ -142,7 +144,7 @@ function resourcesOf({ service }: ServiceContext): ResourceRequirements {
     cpu: cpu(reservations.cpus) ?? (most.cpu && "0"),
     memory: memory(service.mem_reservation ?? reservations.memory) ?? (most.memory && "0"),
   });
-  return omitEmptyFields({ limits: most, requests: least }) as ResourceRequirements;
+  return omitEmptyFields({ limits: { ...most, ...gpuLimitsOf(context) }, requests: least }) as ResourceRequirements;
 }
 
 function lifecycleOf(

@@ -6,6 +6,7 @@ import type { ComposeService, Environment, ProjectFileSystem, YamlPath, Project 
 import { composeLabels, shortHash, toDnsLabel, projectLabel, composeServiceOf } from "../names.ts";
 import type { Diagnostics } from "../diagnostics.ts";
 import { type DeployedObjects, type ImageInfo, imageInfoOf } from "./anonymous-volumes.ts";
+import type { ServiceExtension } from "./extension.ts";
 import type { LoadedProject, ProjectPaths } from "../load/load-project.ts";
 
 /** The cluster that a project will run on. */
@@ -72,16 +73,6 @@ export interface ServiceContext extends ConversionContext {
   readonly at: (...steps: YamlPath) => YamlPath;
 }
 
-/** The `x-kubun` key of a service. */
-export interface ServiceExtension {
-  readonly host?: string | readonly string[];
-  readonly port?: number | string;
-  readonly node?: string;
-  readonly all_nodes?: boolean;
-  readonly schedule?: string;
-  readonly timezone?: string;
-}
-
 export function projectMetadata({ project, target }: ConversionContext, name: string): NamedObject["metadata"] {
   return { name, namespace: target.namespace, labels: { [composeLabels.project]: projectLabel(project.name) } };
 }
@@ -121,32 +112,6 @@ export function configMetadata(context: ServiceContext, type: string, content: u
 export function serviceImageInfo({ target, name }: Pick<ServiceContext, "target" | "name">): ImageInfo | undefined {
   const workload = target.deployed?.workloads.find((each) => composeServiceOf(each) === name);
   return target.imageInfo?.get(name) ?? (workload && imageInfoOf(workload));
-}
-
-/** Returns the extension, and reports an error for each key or type that is not in `types`. */
-export function readExtension<T extends object>(
-  value: unknown,
-  types: Readonly<Record<keyof T, readonly string[]>>,
-  path: YamlPath,
-  notes: Diagnostics,
-): T {
-  const known = Object.keys(types).join(", ");
-  if (value === undefined) return {} as T;
-  if (typeof value !== "object" || value === null || Array.isArray(value)) {
-    notes.reject(path, `the value must be a mapping with keys such as ${known}`);
-    return {} as T;
-  }
-  const isRight = ([key, each]: [string, unknown]): boolean => {
-    const allowed = Object.hasOwn(types, key) ? types[key as keyof T] : undefined;
-    const type = Array.isArray(each) && each.every((item) => typeof item === "string") ? "list" : typeof each;
-    if (allowed?.includes(type)) return true;
-    notes.reject(
-      [...path, key],
-      allowed ? `the value must be a ${allowed.join(" or ")}` : `kubun has no such key; valid keys are ${known}`,
-    );
-    return false;
-  };
-  return Object.fromEntries(Object.entries(value).filter(isRight)) as T;
 }
 
 /** Omits fields that are undefined, empty lists or empty maps. */

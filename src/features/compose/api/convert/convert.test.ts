@@ -4,7 +4,7 @@ import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { Ingress, NetworkPolicy } from "#api/types/networking.v1.ts";
 import { serviceKeys } from "../load/validate.ts";
-import { convertTestProject } from "../test-project.ts";
+import { convertTestProject, loadTestProject } from "../test-project.ts";
 import { serviceKeySupport } from "./keys.ts";
 
 const fileOf = (keys: string, rest = "") => `services:\n  web: {image: a, ${keys}}\n${rest}`;
@@ -38,7 +38,8 @@ describe("Compose keys", () => {
     ["volumes: ['/var/run/docker.sock:/s']", "Docker socket"],
     ["security_opt: ['seccomp:strict.json']", "will not run the container without it"],
     ["sysctls: {vm.swappiness: 1}", "whole host"],
-    ["network_mode: 'container:x'", "a separate pod"],
+    ["network_mode: 'container:x'", "write service:NAME"],
+    ["pid: 'container:x'", "a separate pod"],
     ["x-kubun: {hosts: a}", "kubun has no such key"],
   ])("%s is rejected", (keys, reason) => expect(() => convertTestProject(fileOf(keys))).toThrow(reason));
 });
@@ -99,7 +100,7 @@ describe("storage", () => {
     const file = (type: string) =>
       `services: {web: {image: a, volumes: ["data:/data"]}}\nvolumes: {data: {driver_opts: {type: "${type}", o: "", device: ""}}}`;
     expect(convertTestProject(file("")).keys).toContain("PersistentVolumeClaim/data");
-    expect(() => convertTestProject(file("cifs"))).toThrow("kubun mounts directories and NFS, but not cifs;");
+    expect(() => convertTestProject(file("ceph"))).toThrow("kubun mounts directories, NFS and CIFS, but not ceph;");
   });
 
   test("distinct volumes never map to the same PVC name", () => {
@@ -375,3 +376,76 @@ test.each([
       .includes("hunter2"),
   ).toBe(hides);
 });
+
+describe("a shared network", () => {
+  const file = (app: string, vpn = "") =>
+    `services:\n  vpn: {image: a, ${vpn}}\n  mid: {image: a, network_mode: "service:vpn"}\n  web: {image: a, network_mode: "service:mid", ${app}}\nvolumes: {data: }`;
+
+  test("keeps its services on the node of their data, and leads routes to its owner", () => {
+    const { get, spec } = web(file("volumes: ['data:/d'], x-kubun: {host: a.test}"));
+    const vpn = get<Deployment>("Deployment/vpn").spec.template;
+    expect(spec.template.metadata!.annotations).toMatchObject({ "kubun.dev/join-network": "shop/vpn" });
+    expect(vpn.spec!.volumes).toMatchObject([{ persistentVolumeClaim: { claimName: "data" } }]);
+    expect(vpn.spec!.affinity!.podAffinity).toEqual(spec.template.spec!.affinity!.podAffinity!);
+    expect(get<Service>("Service/web-http").spec!.selector).toMatchObject({ "compose.kubun.dev/service": "vpn" });
+  });
+
+  test("is closed on a cluster that cannot share it", () => {
+    const { get, spec } = web(file(""));
+    const policy = get<NetworkPolicy>("NetworkPolicy/network-mode-none").spec!;
+    expect(policy).toEqual({ podSelector: expect.anything(), policyTypes: ["Ingress", "Egress"] });
+    expect(spec.template.metadata!.labels).toMatchObject(policy.podSelector!.matchLabels!);
+  });
+
+  test("of the host is the host's", () => expect(web(file("", "network_mode: host")).pod.hostNetwork).toBe(true));
+
+  test.each([
+    [file("ports: ['80:80']"), "publish its ports there"],
+    [file("", "scale: 2"), "it must be one container"],
+  ])("is rejected: %#", (text, message) => expect(() => convertTestProject(text)).toThrow(message));
+});
+
+test.each([
+  ["deploy: {resources: {reservations: {devices: [{driver: nvidia, count: 2, capabilities: [gpu]}]}}}", "2", 0],
+  ["gpus: all", "1", 1],
+  ["gpus: [{device_ids: ['0', '3']}]", "2", 1],
+  ["devices: ['nvidia.com/gpu=all']", "1", 1],
+])("%s requests %s GPUs", (keys, count, warningCount) => {
+  const { container, spec, warnings } = web(fileOf(keys));
+  expect([container.resources!.limits, spec.strategy!.type, warnings.length]).toEqual([
+    { "nvidia.com/gpu": count },
+    "Recreate",
+    warningCount,
+  ]);
+});
+
+test("a CIFS volume keeps its password in a Secret, and out of messages", () => {
+  const file = (o: string) =>
+    fileOf("volumes: ['nas:/d']", `volumes: {nas: {driver_opts: {type: cifs, device: //nas/media, o: "${o}"}}}`);
+  const { pod, get } = web(file("username=ada,password=open,,sesame,vers=3.0"));
+  expect(JSON.stringify(pod)).not.toContain("sesame");
+  expect(get(`Secret/${pod.volumes![0]!.flexVolume!.secretRef!.name}`)).toMatchObject({
+    data: { options: btoa("username=ada,password=open,,sesame,vers=3.0") },
+  });
+  for (const o of ["password=open,sesame", "user=a,sec=krb5"])
+    expect(() => convertTestProject(file(o))).toThrow(/o: the mount option number 2 is not supported [^"]*twice$/);
+});
+
+test("a message cites the anchor that a key comes from, and not an override file", () => {
+  const text = "x-base: &base\n  image: a\n  logging: {driver: syslog}\nservices:\n  web:\n    <<: *base";
+  const loaded = loadTestProject(
+    text,
+    { "o.yaml": "services:\n  web:\n    environment: {A: b}" },
+    { paths: ["compose.yaml", "o.yaml"] },
+  );
+  expect(loaded.locate(["services", "web", "logging"])).toBe("compose.yaml:3");
+});
+
+test.each([
+  ["traefik:v3", "remove the service web: kubun's own proxy reads"],
+  ["nginxproxy/nginx-proxy", "replace each VIRTUAL_HOST with x-kubun.host"],
+])("%s with the Docker socket gets its own advice", (image, advice) =>
+  expect(() =>
+    convertTestProject(`services: {web: {image: "${image}", volumes: ['/var/run/docker.sock:/s']}}`),
+  ).toThrow(advice),
+);

@@ -6,17 +6,19 @@ import type { ProjectFileSystem, Project } from "../model.ts";
 import { composeServiceOf } from "../names.ts";
 import { Diagnostics } from "../diagnostics.ts";
 import { hasHealthcheck, convertContainer } from "./container.ts";
+import { type ConversionContext, type ServiceContext, type TargetCluster } from "./context.ts";
 import {
-  type ConversionContext,
-  readExtension,
-  type ServiceContext,
+  type ProjectExtension,
   type ServiceExtension,
-  type TargetCluster,
-} from "./context.ts";
+  projectExtensionKeys,
+  readExtension,
+  serviceExtensionKeys,
+} from "./extension.ts";
 import { checkKeySupport } from "./keys.ts";
 import { portExposureOf, networkPoliciesOf } from "./network.ts";
 import { placementOf } from "./placement.ts";
 import { routingByService } from "./routes.ts";
+import { sharesNetwork, withDirectNetworkModes } from "./shared-network.ts";
 import { convertMounts } from "./storage.ts";
 import { needsRecreateStrategy, type Workload, workloadOf } from "./workload.ts";
 import type { ConvertedMount } from "./mounts.ts";
@@ -62,7 +64,8 @@ export function convertProject(
   files: ProjectFileSystem,
   target: TargetCluster,
 ): ConvertedProject {
-  const { project, directory, paths, environment, templates, disabled } = loaded;
+  const { directory, paths, environment, templates, disabled } = loaded;
+  const project = withDirectNetworkModes(loaded.project);
   const notes = new Diagnostics(loaded.locate, new Set(loaded.warnings));
   const isStored = (name: string) => isStoredIn(loaded, name) || Object.hasOwn(loaded.variableAuthors ?? {}, name);
   const context: ConversionContext = {
@@ -92,20 +95,18 @@ export function convertProject(
     // The virtual IP moves from the old pod to the new pod without losing a request only if a health check gates it.
     const handsOver = hasHealthcheck(each) && !needsRecreateStrategy(each, { attachments: own, exposure });
     const isBalanced = exposure.isBalanced || routedPort !== undefined || handsOver;
-    const process = convertContainer(each, { routedPort, isBalanced });
-    const workload = workloadOf(each, {
-      process,
-      exposure,
-      attachments: own,
-      placement: placementOf(each, contexts, attachments),
-    });
+    // In a shared network, the port may be another service's.
+    const process = convertContainer(each, { routedPort: sharesNetwork(each) ? undefined : routedPort, isBalanced });
+    const placement = placementOf(each, contexts, attachments);
+    const workload = workloadOf(each, { process, exposure, attachments: own, placement });
+    const needed = [...own, ...placement.followedClaims];
     const objects = [
-      ...own.flatMap(({ object }) => object ?? []),
+      ...needed.flatMap(({ object }) => object ?? []),
       ...(process.secret ? [process.secret] : []),
       ...exposure.objects,
       ...routes,
     ];
-    const externals = own.flatMap(({ external }) => external ?? []);
+    const externals = needed.flatMap(({ external }) => external ?? []);
     return [each.name, { workload, objects, urls, externals, savedPaths: own.flatMap(savedPathOf) }];
   });
   const mounts = [...attachments.values()].flat();
@@ -121,7 +122,8 @@ export function convertProject(
     variableAuthors: loaded.variableAuthors,
     blanks: loaded.blanks,
     namespace: target.namespace,
-    historyLimit: historyLimitOf(project, notes),
+    historyLimit: readExtension<ProjectExtension>(project["x-kubun"], projectExtensionKeys, ["x-kubun"], notes)
+      .history_limit,
     shared: networkPoliciesOf(context),
     services: new Map(services),
   };
@@ -130,23 +132,6 @@ export function convertProject(
   notes.check();
   const retarget = (changes: Partial<TargetCluster>) => convertProject(loaded, files, { ...target, ...changes });
   return { ...conversion, warnings: notes.warnings, images: target.images, retarget };
-}
-
-/** The `x-kubun` key at the top of a file. */
-interface ProjectExtension {
-  readonly history_limit?: number;
-}
-
-function historyLimitOf(project: Project, notes: Diagnostics): number | undefined {
-  const { history_limit: limit } = readExtension<ProjectExtension>(
-    project["x-kubun"],
-    { history_limit: ["number"] },
-    ["x-kubun"],
-    notes,
-  );
-  if (limit !== undefined && !(Number.isInteger(limit) && limit >= 2 && limit <= 100))
-    notes.reject(["x-kubun", "history_limit"], "use a whole number from 2 to 100");
-  return limit;
 }
 
 function savedPathOf({ isBackedUp, node, source }: ConvertedMount): readonly string[] {
@@ -168,15 +153,12 @@ export function objectsInApplyOrder(
 function serviceContextOf(context: ConversionContext, name: string): ServiceContext {
   const service = context.project.services[name]!;
   const at: ServiceContext["at"] = (...steps) => ["services", name, ...steps];
-  const types = {
-    host: ["string", "list"],
-    port: ["number", "string"],
-    node: ["string"],
-    all_nodes: ["boolean"],
-    schedule: ["string"],
-    timezone: ["string"],
-  };
-  const extension = readExtension<ServiceExtension>(service["x-kubun"], types, at("x-kubun"), context.notes);
+  const extension = readExtension<ServiceExtension>(
+    service["x-kubun"],
+    serviceExtensionKeys,
+    at("x-kubun"),
+    context.notes,
+  );
   if (extension.timezone !== undefined && extension.schedule === undefined)
     context.notes.warn(
       at("x-kubun", "timezone"),

@@ -39,7 +39,7 @@ export const serviceKeySupport: Table = {
   ...supported(
     "pull_policy read_only restart runtime scale security_opt shm_size stdin_open stop_grace_period stop_signal",
   ),
-  ...supported("sysctls tmpfs tty ulimits user volumes_from working_dir"),
+  ...supported("gpus sysctls tmpfs tty ulimits user volumes_from working_dir"),
   ...all("configs secrets", reference),
   ...all("post_start pre_stop", hook),
   build: {
@@ -57,8 +57,8 @@ export const serviceKeySupport: Table = {
     resources: {
       limits: supported("cpus memory pids"),
       reservations: {
-        ...supported("cpus memory"),
-        ...rejected("devices generic_resources", "kubun assigns GPUs through a ResourceClaim (docs/guides/devices.md)"),
+        ...supported("cpus memory devices"),
+        ...rejected("generic_resources", "it is specific to Docker Swarm; reserve a GPU under devices"),
       },
     },
     restart_policy: {
@@ -116,7 +116,6 @@ export const serviceKeySupport: Table = {
   ...withoutEffect("logging", "each node stores and rotates its container logs"),
   ...withoutEffect("pull_refresh_after", "new images are fetched with agent compose pull"),
   ...rejected("device_cgroup_rules", "a container may open only the devices listed under devices"),
-  ...rejected("gpus", "kubun assigns GPUs through a ResourceClaim (docs/guides/devices.md)"),
   ...rejected("models provider use_api_socket", "it needs Docker, which the cluster does not run"),
   ...rejected(
     "pre_start",

@@ -3,6 +3,7 @@ import type { KubeObject, Manifest } from "#api/index.ts";
 import type { PersistentVolumeClaim, Volume, VolumeMount } from "#api/types/core.v1.ts";
 import type { YamlPath } from "../model.ts";
 import { omitEmptyFields, projectMetadata, type ServiceContext } from "./context.ts";
+import type { VolumeExtension } from "./extension.ts";
 
 /** One container mount, with everything that it needs. */
 export interface ConvertedMount {
@@ -10,9 +11,10 @@ export interface ConvertedMount {
   readonly source: Omit<Volume, "name">;
   /** The claim, Secret or ConfigMap to create for the mount. */
   readonly object?: KubeObject | undefined;
-  /** An object that the user must have created. */
+  /** An object that the user must have created. `given` is its name in the file. */
   readonly external?:
-    { readonly kind: "PersistentVolumeClaim" | "Secret" | "ConfigMap"; readonly name: string } | undefined;
+    | { readonly kind: "PersistentVolumeClaim" | "Secret" | "ConfigMap"; readonly name: string; readonly given: string }
+    | undefined;
   /** The pod must run on this node. */
   readonly node?: string | undefined;
   /** The key of the Compose file that pins the pod to `node`. */
@@ -29,11 +31,6 @@ export interface ConvertedMount {
 
 /** Used unless `x-kubun.size` is set. Most file systems do not enforce it. */
 export const defaultClaimSize = "10Gi";
-
-export interface VolumeExtension {
-  readonly size?: string;
-  readonly storageClass?: string;
-}
 
 export function claimOf(
   context: ServiceContext,

@@ -27,6 +27,7 @@ import {
   type ServiceContext,
   serviceMetadata,
 } from "./context.ts";
+import { networkOwnerOf } from "./shared-network.ts";
 
 export interface PortExposure {
   readonly objects: readonly KubeObject[];
@@ -171,7 +172,8 @@ export function newServiceObject(
   annotations = {},
 ): Manifest<Service> {
   const metadata = serviceMetadata(context, suffix, annotations);
-  return { apiVersion: "v1", kind: "Service", metadata, spec: { ...spec, selector: serviceSelectorOf(context) } };
+  const selector = serviceSelectorOf({ ...context, name: networkOwnerOf(context.service) ?? context.name });
+  return { apiVersion: "v1", kind: "Service", metadata, spec: { ...spec, selector } };
 }
 
 /** `toDnsLabel` never yields two hyphens in a row, so this cannot clash with another service. */
@@ -208,7 +210,7 @@ function nameServicesOf(context: ServiceContext): readonly Manifest<Service>[] {
  * container that name must not resolve to the virtual IP.
  */
 export function dnsAnnotationsOf(context: ServiceContext): Readonly<Record<string, string | undefined>> {
-  if (context.service.network_mode === "host") return {};
+  if (context.service.network_mode === "host" || networkOwnerOf(context.service)) return {};
   const ownNames = namesOf(context, Object.keys(context.service.networks ?? {}));
   return { [dockerDnsAnnotation]: "true", [aliasesAnnotation]: hasVirtualIp(context) ? listOf(ownNames) : undefined };
 }
@@ -238,11 +240,15 @@ export function serviceHostNamesOf(context: ServiceContext): readonly string[] {
 const isShared = (project: Project, [key, { name }]: readonly [string, ComposeNetwork]): boolean =>
   name !== `${project.name}_${key}`;
 
-/** `network_mode` is treated as an implicit network. */
+/**
+ * `network_mode` is treated as an implicit network. A pod that joins another's network has none of its own, so that it
+ * is cut off on a cluster that cannot share one.
+ */
 function networksOf(
   project: Project,
-  { networks = {}, network_mode: mode }: ComposeService,
+  { networks = {}, network_mode: given }: ComposeService,
 ): readonly (readonly [string, ComposeNetwork])[] {
+  const mode = given?.startsWith("service:") ? "none" : given;
   if (mode === "host") return [];
   if (mode !== undefined)
     return [[`mode-${mode}`, { name: `${project.name}_mode-${mode}`, internal: mode === "none" }]];

@@ -1,6 +1,7 @@
 /** Decides which node a service must run on, and explains why. Pure. */
 import type { YamlPath } from "../model.ts";
 import type { ServiceContext } from "./context.ts";
+import { networkOwnerOf, sharesNetwork } from "./shared-network.ts";
 import type { Placement } from "./workload.ts";
 import type { ConvertedMount } from "./mounts.ts";
 
@@ -15,7 +16,7 @@ interface Pin {
   readonly remedy: string;
 }
 
-/** A claim is stored on one node, so all services that are linked by claims, even indirectly, must run there. */
+/** Services that are linked by claims or by a shared network, even indirectly, must run on the same node. */
 export function placementOf(
   context: ServiceContext,
   all: readonly ServiceContext[],
@@ -23,9 +24,12 @@ export function placementOf(
 ): Placement {
   const claimsOf = ({ name }: ServiceContext) =>
     attachments.get(name)!.flatMap(({ source }) => source.persistentVolumeClaim?.claimName ?? []);
+  const networkOf = ({ name, service }: ServiceContext) => networkOwnerOf(service) ?? name;
   const group = new Set([context]);
   for (const member of group) {
-    for (const other of all) if (claimsOf(other).some((claim) => claimsOf(member).includes(claim))) group.add(other);
+    for (const other of all)
+      if (networkOf(other) === networkOf(member) || claimsOf(other).some((claim) => claimsOf(member).includes(claim)))
+        group.add(other);
   }
   const members = [...group];
   const pins = members.flatMap((member) => pinsOf(member, attachments.get(member.name)!));
@@ -33,12 +37,17 @@ export function placementOf(
   if (nodes.size > 1)
     context.notes.reject(context.at(), `its volumes tie it to several nodes: ${[...nodes].join(", ")}`);
   // The scheduler already keeps the users of a single claim together.
-  const needsAffinity = members.length > 1 && new Set(members.flatMap(claimsOf)).size > 1;
+  const needsAffinity =
+    members.length > 1 &&
+    (new Set(members.flatMap(claimsOf)).size > 1 || members.some(({ service }) => networkOwnerOf(service)));
   const [pin] = pins;
   return {
     node: pin?.node,
     reason: pin && explain(context, pin),
     companions: needsAffinity ? members.map(({ name }) => name).sort() : [],
+    followedClaims: members
+      .filter(({ service }) => networkOwnerOf(service) === context.name)
+      .flatMap(({ name }) => attachments.get(name)!.filter(({ source }) => source.persistentVolumeClaim)),
   };
 }
 
@@ -60,9 +69,13 @@ function pinsOf({ name: service, extension, at }: ServiceContext, own: readonly 
 }
 
 /** Also warns, unless the cluster has a single node or the user asked for the pin. */
-function explain({ name, notes, target, extension }: ServiceContext, pin: Pin): string {
+function explain(context: ServiceContext, pin: Pin): string {
+  const { name, notes, target, extension } = context;
   const { service, node, at, cause, remedy } = pin;
-  const subject = service === name ? `service "${name}"` : `service "${name}" shares a volume with "${service}", which`;
+  const subject =
+    service === name
+      ? `service "${name}"`
+      : `service "${name}" shares a ${sharesNetwork(context) ? "network" : "volume"} with "${service}", which`;
   if ((target.nodes?.length ?? 0) > 1 && extension.node === undefined)
     notes.warn(at, `${subject} ${cause}, so it cannot move if ${node} is drained or fails. ${remedy}`);
   // The way to a file outside the project differs between checkouts.

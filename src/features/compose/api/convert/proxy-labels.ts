@@ -1,4 +1,4 @@
-/** What the labels of Traefik and caddy-docker-proxy are parsed into. */
+/** What `x-kubun` and the labels of Traefik and caddy-docker-proxy are parsed into. */
 import type { StringMapping } from "../model.ts";
 
 /** Where a route is defined, for messages. */
@@ -22,12 +22,48 @@ export interface LabelRoute extends RouteOrigin {
   /** Redirects plain HTTP to HTTPS instead of forwarding it. */
   readonly redirects?: boolean | undefined;
   readonly backend: LabelRouteBackend;
-  readonly allowedRanges?: string | undefined;
-  /** Lines in htpasswd format. */
-  readonly users?: string | undefined;
+  /** Ingress annotations. A path gets those of every route that wins for either scheme. */
+  readonly protections?: StringMapping | undefined;
+  /** Ingress annotations that protect nothing. */
+  readonly options?: StringMapping | undefined;
+  readonly users?: LabelUsers | undefined;
   readonly forwardAuth?: LabelForwardAuth | undefined;
   readonly headers?: LabelHeaders | undefined;
+  /** The first of these that starts the path is removed from it, and then `addedPrefix` is prepended. */
+  readonly strippedPrefixes?: readonly string[] | undefined;
+  readonly addedPrefix?: string | undefined;
+  /** The suffix of the Ingress's name, if the paths that have it agree in their settings. */
+  readonly suffix?: string | undefined;
 }
+
+export const nginxPrefix = "nginx.ingress.kubernetes.io/";
+export const allowListAnnotation = `${nginxPrefix}allowlist-source-range`;
+export const loginAnnotation = `${nginxPrefix}enable-global-auth`;
+export const redirectAnnotation = `${nginxPrefix}temporal-redirect`;
+
+export const redirectOptions = (location: string, status: number): StringMapping => ({
+  [redirectAnnotation]: location,
+  [`${redirectAnnotation}-code`]: String(status),
+});
+
+const backendProtocols = { http: "HTTP", https: "HTTPS", h2c: "GRPC", grpc: "GRPC" };
+
+export const protocolOptions = (scheme: keyof typeof backendProtocols): StringMapping => ({
+  [`${nginxPrefix}backend-protocol`]: backendProtocols[scheme],
+});
+
+export interface LabelUsers {
+  /** An `auth-file` has lines in htpasswd format, and an `auth-map` has one entry for each user. */
+  readonly type: "auth-file" | "auth-map";
+  readonly data: StringMapping;
+}
+
+/** A label that kubun can drop without opening anything. */
+export interface IgnoredLabel extends RouteOrigin {
+  readonly why: string;
+}
+
+export type LabelOutcome = LabelRoute | UnsupportedRoute | IgnoredLabel;
 
 export interface LabelForwardAuth {
   readonly url: string;
@@ -48,7 +84,6 @@ export interface LabelRouteBackend {
   /** The name of a Compose service. */
   readonly service: string;
   readonly port: string;
-  readonly isTls?: boolean | undefined;
 }
 
 /** A route that kubun cannot reproduce. It may protect some requests that other routes match too. */

@@ -4,7 +4,9 @@
  * All requests that an Ingress assigns to one path match the same routes: those whose prefix starts that path. So each
  * path gets the backend and the protection of the route that wins in the original proxy.
  */
-import type { LabelRouteBackend, LabelRoute, UnsupportedRoute } from "./proxy-labels.ts";
+import { equalJson } from "#lib/base/index.ts";
+import type { StringMapping } from "../model.ts";
+import { type LabelRoute, loginAnnotation, nginxPrefix, type UnsupportedRoute } from "./proxy-labels.ts";
 
 export interface IngressPath extends LabelRoute {
   /** Redirects plain HTTP to HTTPS. */
@@ -73,25 +75,37 @@ function pathsOf(
     const winners = winnersByScheme.flat();
     const [chosen, ...tied] =
       winnersByScheme.map((each) => each.filter(forwards)).find(({ length }) => length > 0) ?? [];
-    const [allowedRanges, ...otherRanges] = new Set(winners.flatMap((each) => each.allowedRanges ?? []));
-    const [users, ...otherUsers] = new Set(winners.flatMap((each) => each.users ?? []));
+    const protections = mergeAnnotations(winners.map((each) => each.protections));
+    const [users, ...otherUsers] = distinctOf(winners.flatMap((each) => each.users ?? []));
     const [forwardAuth, ...otherAuths] = distinctOf(winners.flatMap((each) => each.forwardAuth ?? []));
     const [headers, ...otherHeaders] = distinctOf(winners.filter(forwards).flatMap((each) => each.headers ?? []));
     const isAmbiguous =
-      tied.some(({ backend }) => !isSameBackend(backend, chosen!.backend)) ||
-      otherRanges.length + otherUsers.length + otherAuths.length + otherHeaders.length > 0;
+      tied.some((each) => !equalJson(handlingOf(each), handlingOf(chosen!))) ||
+      protections === undefined ||
+      (forwardAuth !== undefined && loginAnnotation in protections) ||
+      otherUsers.length + otherAuths.length + otherHeaders.length > 0;
     if (chosen === undefined || isAmbiguous)
       return [{ proxy, service, label, hosts: [host], reason: `several different routes match ${host}${path}` }];
     const needsTls = isRedirected || matching.some(({ redirects, scheme }) => redirects || scheme === "https");
-    return [{ ...chosen, path, isExact, allowedRanges, users, forwardAuth, headers, needsTls }];
+    return [{ ...chosen, path, isExact, protections, users, forwardAuth, headers, needsTls }];
   });
 }
 
 const distinctOf = <T>(values: readonly T[]): Iterable<T> =>
   new Map(values.map((each) => [JSON.stringify(each), each])).values();
 
-const isSameBackend = (a: LabelRouteBackend, b: LabelRouteBackend): boolean =>
-  a.service === b.service && a.port === b.port && !a.isTls === !b.isTls;
+/** Returns undefined if they give an annotation different values. */
+export function mergeAnnotations(all: readonly (StringMapping | undefined)[]): StringMapping | undefined {
+  const entries = all.flatMap((each) => Object.entries(each ?? {}));
+  const merged = Object.fromEntries(entries);
+  return entries.every(([name, value]) => merged[name] === value) ? merged : undefined;
+}
+
+/** Routes that tie may differ in other options, such as compression. */
+const handlingOf = ({ backend, options = {}, strippedPrefixes = [], addedPrefix = "" }: LabelRoute) => [
+  [backend.service, backend.port, addedPrefix, ...strippedPrefixes],
+  options[`${nginxPrefix}backend-protocol`] ?? "HTTP",
+];
 
 function highestOf(routes: readonly LabelRoute[]): readonly LabelRoute[] {
   const highest = Math.max(...routes.map(({ priority }) => priority));

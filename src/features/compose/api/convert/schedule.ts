@@ -5,7 +5,8 @@ import { getKey } from "#lib/base/index.ts";
 import { ignoreLostPodsAnnotation } from "#api/application/index.ts";
 import type { ComposeService } from "../model.ts";
 import { composeLabels, toDnsLabel } from "../names.ts";
-import type { ServiceContext, ServiceExtension } from "./context.ts";
+import type { ServiceContext } from "./context.ts";
+import type { ServiceExtension } from "./extension.ts";
 
 /** A run that is later than this is skipped, so that `start` does not begin last night's work at noon. */
 const startingDeadlineSeconds = 600;

@@ -1,14 +1,20 @@
 /** Converts a service's volumes, bind mounts, devices, secrets and configs into pod volumes. */
+import { type VolumeExtension, readExtension, volumeExtensionKeys } from "./extension.ts";
+import { encodeSecretText } from "#api/application/index.ts";
+import type { Manifest } from "#api/index.ts";
+import { cifsDriver, cifsSourcePattern, parseCifsOptions } from "#api/kubun/index.ts";
+import type { Secret } from "#api/types/core.v1.ts";
 import { contentHashOf, variableVolumePrefix } from "#features/releases/api/index.ts";
 import { getKey, isWithin } from "#lib/base/index.ts";
 import { parseBytes } from "../load/short-forms.ts";
 import type { FileReference, Project, ServiceVolume, YamlPath } from "../model.ts";
 import { composeAnnotations, shortHash, toDnsLabel } from "../names.ts";
 import { anonymousClaimName, anonymousClaimNameAt, isAnonymousClaim } from "./anonymous-volumes.ts";
-import { omitEmptyFields, readExtension, type ServiceContext, serviceImageInfo } from "./context.ts";
+import { configMetadata, omitEmptyFields, type ServiceContext, serviceImageInfo } from "./context.ts";
+import { cdiNamePattern } from "./gpus.ts";
 import { hasSchedule } from "./schedule.ts";
 import { bindOf, hostPathOf, isWrittenPath } from "./bind-mounts.ts";
-import { claimOf, type ConvertedMount, type VolumeExtension } from "./mounts.ts";
+import { claimOf, type ConvertedMount } from "./mounts.ts";
 import { copyOf, copyOfFile, mountedKey, uploadBytesMax } from "./uploads.ts";
 
 export function convertMounts(context: ServiceContext): readonly ConvertedMount[] {
@@ -146,7 +152,7 @@ function namedVolumeOf(
     return {
       ...use,
       source: { persistentVolumeClaim: { claimName: name } },
-      external: { kind: "PersistentVolumeClaim", name },
+      external: { kind: "PersistentVolumeClaim", name, given: volume.name },
     };
   }
   if (driver !== "local")
@@ -154,6 +160,7 @@ function namedVolumeOf(
       [...at, "driver"],
       "kubun does not support Docker volume plugins; set x-kubun.storageClass instead",
     );
+  if (type === "cifs" || type === "smb3") return cifsVolumeOf(context, { key, device, o }, use.mount);
   const options = o.split(",").filter(Boolean);
   if (options.includes("bind")) return bindOf(context, { type: "bind", source: device, target: "" }, use.mount, path);
   const valueOf = (option: string) => options.find((each) => each.startsWith(`${option}=`))?.slice(option.length + 1);
@@ -177,20 +184,37 @@ function namedVolumeOf(
   if (type !== "" || device !== "") {
     return notes.reject(
       [...at, "driver_opts"],
-      `kubun mounts directories and NFS, but not ${type || device}; create a PersistentVolumeClaim and declare the volume as external`,
+      `kubun mounts directories, NFS and CIFS, but not ${type || device}; create a PersistentVolumeClaim and declare the volume as external`,
     );
   }
   const twin = Object.entries(project.volumes!).find(
     ([other, each]) => each.name !== volume.name && claimNameOf(project.name, other, each.name) === name,
   );
   if (twin) return notes.reject(at, `this volume and ${twin[0]} would both be the claim ${name}; rename one of them`);
-  const extension = readExtension<VolumeExtension>(
-    volume["x-kubun"],
-    { size: ["string"], storageClass: ["string"] },
-    [...at, "x-kubun"],
-    notes,
-  );
+  const extension = readExtension<VolumeExtension>(volume["x-kubun"], volumeExtensionKeys, [...at, "x-kubun"], notes);
   return { ...use, ...claimOf(context, name, extension) };
+}
+
+/** All options go into a Secret, because they contain the password, and may come from a stored variable. */
+function cifsVolumeOf(
+  context: ServiceContext,
+  { key, device, o }: { readonly key: string; readonly device: string; readonly o: string },
+  mount: ConvertedMount["mount"],
+): ConvertedMount | undefined {
+  const at = ["volumes", key, "driver_opts"];
+  const options = parseCifsOptions(o);
+  if (typeof options === "string") return context.notes.reject([...at, "o"], options);
+  if (!cifsSourcePattern.test(device))
+    return context.notes.reject([...at, "device"], "write the share as //SERVER/SHARE");
+  const data = { options: encodeSecretText(o) };
+  const object: Manifest<Secret> = {
+    apiVersion: "v1",
+    kind: "Secret",
+    ...configMetadata(context, "cifs", data, key),
+    data,
+  };
+  const flexVolume = { driver: cifsDriver, secretRef: { name: object.metadata.name }, options: { source: device } };
+  return { mount: options.includes("ro") ? { ...mount, readOnly: true } : mount, source: { flexVolume }, object };
 }
 
 /** Omits the project prefix, because the namespace already separates projects. */
@@ -203,8 +227,9 @@ function deviceOf(
   path: YamlPath,
 ) {
   const { source, target = source, permissions = "rwm" } = device;
+  if (cdiNamePattern.test(source)) return undefined;
   if (!source.startsWith("/"))
-    return context.notes.reject(path, "kubun assigns CDI devices through a ResourceClaim (docs/guides/devices.md)");
+    return context.notes.reject(path, `${source} is neither an absolute path nor a CDI name`);
   const mount = omitEmptyFields({ mountPath: target, readOnly: permissions.includes("w") ? undefined : true });
   return hostPathOf(context, source, { mount, isDevice: true }, path);
 }
@@ -245,7 +270,7 @@ function fileOf(
     const kind = section === "secrets" ? "Secret" : "ConfigMap";
     return {
       ...mountedKey(section, toDnsLabel(name), name, { mountPath, mode }),
-      external: { kind, name: toDnsLabel(name) },
+      external: { kind, name: toDnsLabel(name), given: name },
     };
   }
   if (file === undefined) {

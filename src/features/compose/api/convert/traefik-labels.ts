@@ -3,7 +3,20 @@
  *
  * @see https://doc.traefik.io/traefik/reference/routing-config/other-providers/docker/
  */
-import type { LabelRouteBackend, LabeledService, ProxyLabels, LabelRoute, UnsupportedRoute } from "./proxy-labels.ts";
+import { getKey } from "#lib/base/index.ts";
+import type { StringMapping } from "../model.ts";
+import { shortHash } from "../names.ts";
+import { omitEmptyFields } from "./context.ts";
+import {
+  type IgnoredLabel,
+  type LabeledService,
+  type LabelOutcome,
+  type LabelRoute,
+  nginxPrefix,
+  protocolOptions,
+  type ProxyLabels,
+  type UnsupportedRoute,
+} from "./proxy-labels.ts";
 import { parseTraefikRule } from "./traefik-rule.ts";
 import {
   combineMiddlewares,
@@ -14,22 +27,39 @@ import {
 } from "./traefik-middlewares.ts";
 
 /** Routers, middlewares and Traefik services share one namespace, so a router may refer to another container's definitions. */
-export function traefikRoutes(
-  project: string,
-  all: readonly LabeledService[],
-): readonly (LabelRoute | UnsupportedRoute)[] {
+export function traefikRoutes(project: string, all: readonly LabeledService[]): readonly LabelOutcome[] {
   const services = all.filter(({ labels }) => isTrueLabel(labels.get("traefik.enable") ?? "true"));
   const isOptIn = services.some(({ labels }) => labels.get("traefik.enable") !== undefined);
-  return services.flatMap((own) => [
+  const common = { project, services, all, isOptIn, used: new Map<string, StringMapping>() };
+  const routes = services.flatMap((own) => [
     ...own.labels
       .namesBelow("traefik.http.routers")
-      .flatMap((name) => httpRoutes(`traefik.http.routers.${name}`, { project, own, services, all, isOptIn })),
+      .flatMap((name) => httpRoutes(`traefik.http.routers.${name}`, { ...common, own })),
     ...["tcp", "udp"].flatMap((kind) =>
       own.labels
         .namesBelow(`traefik.${kind}.routers`)
         .map((name) => streamRoute(`traefik.${kind}.routers.${name}`, own)),
     ),
   ]);
+  return [...routes, ...services.flatMap((each) => ignoredLabelsOf(each, common.used))];
+}
+
+function ignoredLabelsOf({ name: service, labels }: LabeledService, used: Scope["used"]): readonly IgnoredLabel[] {
+  const keys = labels.keys().filter((key) => key.startsWith("traefik."));
+  // The proxy reaches a pod on any network.
+  const others = keys.filter((key) => !/^traefik\.(enable|(docker|swarm)\.network|(tcp|udp)\.routers\..+)$/.test(key));
+  const origin = { proxy: "traefik", service } as const;
+  if (labels.get("traefik.enable") && !keys.some((key) => /^traefik\.\w+\.(routers|services|middlewares)\./.test(key)))
+    others.push("traefik.enable");
+  return others.flatMap((label) => {
+    const [, prefix = "", option = ""] =
+      /^(traefik\.\w+\.(?:routers|services|middlewares)\.[^.]+)\.(.*)$/s.exec(label) ?? [];
+    if (label === "traefik.enable") return { ...origin, label, why: "the service has no router; use x-kubun.host" };
+    if (prefix === "") return { ...origin, label, why: "kubun does not know it" };
+    if (!used.has(prefix)) return { ...origin, label: prefix, why: "no HTTP router of this project uses it" };
+    const why = getKey(used.get(prefix)!, option);
+    return why ? { ...origin, label, why } : [];
+  });
 }
 
 interface Scope {
@@ -41,11 +71,36 @@ interface Scope {
   readonly all: readonly LabeledService[];
   /** Some service sets `traefik.enable`, so Traefik probably ignores the services that do not. */
   readonly isOptIn: boolean;
+  /** Collects the prefixes of the definitions that routers use, each with the reasons for its ignored options. */
+  readonly used: Map<string, StringMapping>;
 }
 
 const isUsualEntryPoint = (name: string): boolean => /^(web|https?|web-?secure)$/i.test(name);
 const knownRouterKeys =
-  /^(rule|rulesyntax|priority|entrypoints|middlewares|service|tls|tls\.(certresolver|domains.*)|observability\..*)$/;
+  /^(rule|rulesyntax|priority|entrypoints|middlewares|service|tls|tls\.(certresolver|domains.*)|observability\..*|respondingtimeouts\..*)$/;
+
+type Reasons = readonly (readonly [keys: RegExp, why: string])[];
+
+const ignoredRouterKeys: Reasons = [
+  [/^tls\.domains/, "each host gets its own certificate"],
+  [/^observability\./, "kubun measures all routes, and does not trace"],
+  [/^respondingtimeouts\./, "kubun has its own timeouts for clients"],
+];
+
+const readServiceKeys =
+  /^loadbalancer\.(passhostheader|server\.(port|scheme)|sticky\.cookie(\.(name|path|domain|maxage|samesite|secure|httponly))?)$/;
+
+const ignoredServiceKeys: Reasons = [
+  [/^loadbalancer\.(passive)?healthcheck/, "the service's own healthcheck decides which containers get requests"],
+  [/^loadbalancer\.(strategy|server\.weight)$/, "kubun picks the less busy of two random containers"],
+  [/^loadbalancer\.responseforwarding/, "kubun passes each part of a response on at once"],
+  [/^loadbalancer\.serverstransport$/, "kubun neither verifies the container's certificate nor presents one"],
+  [/^loadbalancer\.sticky$/, "it needs sticky.cookie"],
+  [/./, "kubun has no such setting"],
+];
+
+const reasonsOf = (keys: readonly string[], reasons: Reasons): StringMapping =>
+  Object.fromEntries(keys.map((key) => [key, reasons.find(([pattern]) => pattern.test(key))?.[1] ?? ""]));
 
 /** A TCP router takes a host's TLS connections before any HTTP router sees them. */
 function streamRoute(label: string, { name: service, labels }: LabeledService): UnsupportedRoute {
@@ -61,16 +116,19 @@ function httpRoutes(label: string, scope: Scope): readonly (LabelRoute | Unsuppo
   const { own, isOptIn } = scope;
   const origin = { proxy: "traefik", service: own.name, label } as const;
   const router = own.labels.below(label);
+  scope.used.set(label, reasonsOf(router.keys(), ignoredRouterKeys));
   const rule = router.get("rule") ?? "";
   const given = Number(router.get("priority") ?? 0);
   const priority = given || rule.length;
   const entryPoints = splitLabel(router.get("entrypoints"));
   const scheme = schemeOf(router, entryPoints);
   const { problem, ...settings } = combineMiddlewares(
-    splitLabel(router.get("middlewares")).map((name) => middlewareOf(name, scope)),
+    middlewaresOf(router.get("middlewares"), scope, { left: middlewaresMax }),
   );
   const onlyRedirects = settings.redirects === true && scheme === "http";
-  const backend = onlyRedirects ? { service: own.name, port: "80" } : backendOf(router.get("service"), scope);
+  const backend = onlyRedirects
+    ? { backend: { service: own.name, port: "80" } }
+    : backendOf(router.get("service"), scope);
   const strange = entryPoints.find((each) => !isUsualEntryPoint(each));
   const other = router.keys().find((key) => !knownRouterKeys.test(key));
   const ofRouter = [
@@ -83,13 +141,19 @@ function httpRoutes(label: string, scope: Scope): readonly (LabelRoute | Unsuppo
     problem,
   ].find(Boolean);
   const common = { ...origin, priority, scheme, ...settings };
-  return parseTraefikRule(rule).map(({ host, words, path = { path: "/" }, isPartial }) => {
-    if (host !== undefined && !isPartial && !ofRouter)
-      return { ...common, ...path, host, backend: backend as LabelRouteBackend };
-    const reason = ofRouter || "kubun supports only rules with Host, Path and PathPrefix, and each needs a host";
-    if (host !== undefined) return { ...origin, reason, hosts: [host] };
-    return { ...origin, reason, hosts: [], others: { words, priority, onlyRedirects } };
-  });
+  return parseTraefikRule(rule).flatMap(
+    ({ host, words, path = { path: "/", isExact: false }, isPartial }): (LabelRoute | UnsupportedRoute)[] => {
+      if (host !== undefined && !isPartial && !ofRouter && typeof backend !== "string") {
+        const route = { ...common, ...path, host, ...backend, options: { ...settings.options, ...backend.options } };
+        // An Ingress removes only the prefix that its path has matched.
+        const longer = (settings.strippedPrefixes ?? []).filter((each) => !path.isExact && each.startsWith(path.path));
+        return [...new Set([path.path, ...longer])].map((each) => ({ ...route, path: each }));
+      }
+      const reason = ofRouter || "kubun supports only rules with Host, Path and PathPrefix, and each needs a host";
+      if (host !== undefined) return [{ ...origin, reason, hosts: [host] }];
+      return [{ ...origin, reason, hosts: [], others: { words, priority, onlyRedirects } }];
+    },
+  );
 }
 
 function schemeOf(router: ProxyLabels, entryPoints: readonly string[]): LabelRoute["scheme"] {
@@ -108,7 +172,10 @@ function definitionsOf(prefix: string, { services }: Scope): readonly ProxyLabel
 const withoutProvider = (name: string): string => name.replace(/@(docker|swarm)$/, "");
 
 /** Returns the reason if the backend is not supported. */
-function backendOf(given: string | undefined, { project, own, services }: Scope): LabelRouteBackend | string {
+function backendOf(
+  given: string | undefined,
+  { project, own, services, used }: Scope,
+): Pick<LabelRoute, "backend" | "options"> | string {
   const implicitName = ({ name }: LabeledService) => `${name}-${project}`.toLowerCase().replace(/[^a-z0-9]+/g, "-");
   const namesOf = (service: LabeledService) => {
     const names = service.labels.namesBelow("traefik.http.services");
@@ -122,16 +189,58 @@ function backendOf(given: string | undefined, { project, own, services }: Scope)
   const settings = owner.labels.below(`traefik.http.services.${name}`);
   const other = settings.keys().find((key) => !key.startsWith("loadbalancer.") || key.endsWith(".url"));
   if (other) return `kubun has no equivalent of traefik.http.services.${name}.${other}`;
-  return {
-    service: owner.name,
-    port: settings.get("loadbalancer.server.port") || String(Math.min(...owner.ports)),
-    isTls: settings.get("loadbalancer.server.scheme") === "https",
+  const scheme = settings.get("loadbalancer.server.scheme") || "http";
+  if (scheme !== "http" && scheme !== "https" && scheme !== "h2c") return `kubun does not know the scheme ${scheme}`;
+  const isOff = (key: string) => !isTrueLabel(settings.get(`loadbalancer.${key}`) ?? "true");
+  used.set(`traefik.http.services.${name}`, {
+    ...reasonsOf(
+      settings.keys().filter((key) => !readServiceKeys.test(key)),
+      ignoredServiceKeys,
+    ),
+    ...(isOff("sticky.cookie.httponly") && { "loadbalancer.sticky.cookie.httponly": "the cookie is always HttpOnly" }),
+  });
+  const port = settings.get("loadbalancer.server.port") || String(Math.min(...owner.ports));
+  const cookie = settings.below("loadbalancer.sticky.cookie");
+  const isSticky = cookie.keys().length > 0 || isTrueLabel(settings.get("loadbalancer.sticky.cookie"));
+  const options = {
+    ...(scheme !== "http" && protocolOptions(scheme)),
+    ...(isOff("passhostheader") && { [`${nginxPrefix}upstream-vhost`]: `${owner.name}:${port}` }),
+    ...(isSticky && cookieOptions(cookie, name)),
   };
+  return { backend: { service: owner.name, port }, options };
 }
 
-function middlewareOf(name: string, scope: Scope): TraefikMiddleware {
-  const [middleware, other] = definitionsOf(`traefik.http.middlewares.${withoutProvider(name)}`, scope);
-  if (middleware === undefined) return { problem: `the middleware ${name} is not in the file` };
-  if (other !== undefined) return { problem: `several services define the middleware ${name} differently` };
-  return parseMiddleware(name, middleware, scope.all);
+function cookieOptions(cookie: ProxyLabels, service: string): StringMapping {
+  const attributes = omitEmptyFields({
+    name: cookie.get("name") || `_${shortHash(service)}`,
+    path: cookie.get("path") || "/",
+    domain: cookie.get("domain"),
+    samesite: cookie.get("samesite"),
+    "max-age": Number(cookie.get("maxage")) > 0 ? cookie.get("maxage") : undefined,
+    secure: cookie.get("secure"),
+  });
+  const entries = Object.entries(attributes).map(([key, value]) => [`${nginxPrefix}session-cookie-${key}`, value]);
+  return { [`${nginxPrefix}affinity`]: "cookie", ...(Object.fromEntries(entries) as StringMapping) };
+}
+
+/** Per router. Chains may contain themselves. */
+const middlewaresMax = 100;
+
+/** Replaces each chain with its members. */
+function middlewaresOf(list: string | undefined, scope: Scope, budget: { left: number }): readonly TraefikMiddleware[] {
+  return splitLabel(list).flatMap((name) => {
+    if (budget.left-- <= 0)
+      return { problem: `it has more than ${middlewaresMax} middlewares, or a chain contains itself` };
+    const prefix = `traefik.http.middlewares.${withoutProvider(name)}`.toLowerCase();
+    const [labels, other] = definitionsOf(prefix, scope);
+    if (labels === undefined)
+      return {
+        problem: `the middleware ${name} is not in the file; for a login that projects share, use x-kubun.login`,
+      };
+    const isChain = labels.keys().join() === "chain.middlewares";
+    const middleware = isChain ? {} : parseMiddleware(name, labels, scope.all);
+    scope.used.set(prefix, middleware.ignored ?? {});
+    if (other !== undefined) return { problem: `several services define the middleware ${name} differently` };
+    return isChain ? middlewaresOf(labels.get("chain.middlewares"), scope, budget) : middleware;
+  });
 }

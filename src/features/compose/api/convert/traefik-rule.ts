@@ -68,13 +68,15 @@ export function parseTraefikRule(rule: string): readonly TraefikRuleClause[] {
   return isValid && tokens.length === 0 ? alternatives : [unknown];
 }
 
+/** Excludes the placeholders of version 2, and paths that no request has once it is normalized. */
+export const isPlainPath = (path: string): boolean =>
+  /^\/[\w.~@:+,=!/-]*$/.test(path) && !/\/(\/|\.\.?(\/|$))/.test(path);
+
 function matcherOf(name: string, value: string): TraefikRuleClause {
   if (/^host(header|sni)?$/.test(name) && !value.includes("*"))
     return { host: canonicalHost(value), words: [], isPartial: false };
   if (name.startsWith("host")) return { words: wordsOf(value), isPartial: true };
-  // This excludes the placeholders of version 2, and paths that no request has once it is normalized.
-  const isPlainPath = /^\/[\w.~@:+,=!/-]*$/.test(value) && !/\/(\/|\.\.?(\/|$))/.test(value);
-  if (!/^path(prefix)?$/.test(name) || !isPlainPath) return unknown;
+  if (!/^path(prefix)?$/.test(name) || !isPlainPath(value)) return unknown;
   return { words: [], path: { path: value, isExact: name === "path" }, isPartial: false };
 }
 

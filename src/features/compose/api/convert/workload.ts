@@ -27,9 +27,11 @@ import {
   type ServiceContext,
   serviceMetadata,
 } from "./context.ts";
+import { requestsGpu } from "./gpus.ts";
 import { dnsAnnotationsOf, networkLabelsOf, type PortExposure } from "./network.ts";
 import { isProxyLabel } from "./proxy-labels.ts";
 import { visibleLabelsOf } from "./secret-values.ts";
+import { networkOwnerOf, sharedNetworkAnnotationsOf, sharesNetwork } from "./shared-network.ts";
 import { replicasOf } from "./storage.ts";
 import { cronJobSpecOf, hasSchedule } from "./schedule.ts";
 import type { ConvertedMount } from "./mounts.ts";
@@ -47,8 +49,10 @@ export interface Placement {
   readonly node: string | undefined;
   /** Why the service must run on `node`, and how to change that. */
   readonly reason?: string | undefined;
-  /** Services that must run on the same node, because they are linked by volumes. */
+  /** Services that must run on the same node, because they are linked by volumes or a network. */
   readonly companions: readonly string[];
+  /** The claims of the services that use this one's network. It starts first, so it must go to the node of their data. */
+  readonly followedClaims: readonly ConvertedMount[];
 }
 
 export function workloadOf(context: ServiceContext, parts: WorkloadParts): Workload {
@@ -157,15 +161,17 @@ function restartOf({ service, notes, at }: ServiceContext): Restart {
  * device. With `order: start-first`, the user declares that the files can be shared.
  */
 export function needsRecreateStrategy(
-  { service }: ServiceContext,
+  context: ServiceContext,
   { attachments, exposure }: Pick<WorkloadParts, "attachments" | "exposure">,
 ): boolean {
-  const hasPorts = exposure.hostPorts.length > 0 || service.network_mode === "host";
-  if (hasPorts || attachments.some(({ isDevice }) => isDevice)) return true;
+  const { service } = context;
+  const hasPorts = exposure.hostPorts.length > 0 || service.network_mode === "host" || sharesNetwork(context);
+  if (hasPorts || requestsGpu(context) || attachments.some(({ isDevice }) => isDevice)) return true;
 
   const order = service.deploy?.update_config?.order;
   const isWritable = ({ source, mount }: ConvertedMount) =>
-    !mount.readOnly && (source.persistentVolumeClaim ?? source.hostPath ?? source.nfs) !== undefined;
+    !mount.readOnly &&
+    (source.persistentVolumeClaim ?? source.hostPath ?? source.nfs ?? source.flexVolume) !== undefined;
   return order === undefined ? attachments.some(isWritable) : order === "stop-first";
 }
 
@@ -187,7 +193,8 @@ function templateOf(
   // A pod must not reference the same claim twice.
   const volumeNameOf = ({ source, copyName }: ConvertedMount, index: number) =>
     copyName ?? (source.persistentVolumeClaim ? `claim-${shortHash(source)}` : `volume-${index}`);
-  const volumes = new Map(attachments.map((each, index) => [volumeNameOf(each, index), each.source]));
+  const held = [...attachments, ...placement.followedClaims];
+  const volumes = new Map(held.map((each, index) => [volumeNameOf(each, index), each.source]));
   const image = target.images?.resolve(process.container.image!) ?? process.container.image!;
   const container = omitEmptyFields({
     ...process.container,
@@ -199,6 +206,7 @@ function templateOf(
   const annotations = omitEmptyFields({
     ...annotationsOf(context),
     ...dnsAnnotationsOf(context),
+    ...sharedNetworkAnnotationsOf(context),
     [imageIdsAnnotation]: target.images?.unpinnedIdsOf(image),
     [nodeAliasesAnnotation]: hostAliases.find(({ ip }) => !isIp(ip))?.hostnames!.join(),
     [composeLabels.service]: context.name,
@@ -259,12 +267,19 @@ function namespacesOf({ service, notes, at }: ServiceContext): Partial<PodSpec> 
   const ordinary = { network_mode: ["bridge", "default", "none"], pid: [""], ipc: ["private", "shareable", "none"] };
   for (const key of ["network_mode", "pid", "ipc"] as const) {
     const mode = service[key];
-    if (mode && mode !== "host" && !ordinary[key].includes(mode)) {
+    if (!mode || mode === "host" || ordinary[key].includes(mode)) continue;
+    if (key !== "network_mode")
       notes.reject(
         at(key),
         `${mode} cannot work, because each service is a separate pod, and only containers in the same pod can share this`,
       );
-    }
+    else if (networkOwnerOf(service) === undefined)
+      notes.reject(
+        at(key),
+        mode.startsWith("container:")
+          ? "move that container into this project, and write service:NAME"
+          : `to use the network ${mode}, list it under networks instead`,
+      );
   }
   return {
     ...(service.network_mode === "host" && { hostNetwork: true }),

@@ -48,7 +48,11 @@ export function withoutUnusedResources({ networks, volumes, secrets, configs, ..
     ),
     secrets: pick(
       secrets,
-      used((service) => [...sources(service.secrets), ...sources(service.build?.secrets)]),
+      used((service) => [
+        ...sources(service.secrets),
+        ...sources(service.build?.secrets),
+        ...passwordSecretsOf(service),
+      ]),
     ),
     configs: pick(
       configs,
@@ -59,6 +63,16 @@ export function withoutUnusedResources({ networks, volumes, secrets, configs, ..
     ...project,
     ...Object.fromEntries(Object.entries(sections).filter(([, each]) => Object.keys(each).length > 0)),
   };
+}
+
+/** Returns the secrets that hold the passwords of the service's routes. The extension has not been validated yet. */
+function passwordSecretsOf(service: ComposeService): readonly (string | undefined)[] {
+  type Settings = {
+    readonly password?: { readonly secret?: string };
+    readonly paths?: Record<string, Settings>;
+  } | null;
+  const own = service["x-kubun"] as Settings | undefined;
+  return [own, ...Object.values(own?.paths ?? {})].map((each) => each?.password?.secret);
 }
 
 const pick = <T>(record: Readonly<Record<string, T>> | undefined, isKept: (key: string) => boolean) =>

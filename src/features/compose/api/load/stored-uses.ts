@@ -1,6 +1,6 @@
 /**
  * Where a Compose file may use stored variables. Anyone who may edit the namespace controls them, so they supply only
- * values inside containers, and routes' host names. Pure.
+ * values inside containers, and routes' host names and passwords. Pure.
  */
 import { getKey, type JsonObject } from "#lib/base/index.ts";
 import { ComposeError } from "../diagnostics.ts";
@@ -18,14 +18,16 @@ export const isStoredIn = ({ environment, localEnvironment }: Environments, name
   getKey(environment, name) !== getKey(localEnvironment, name);
 
 export const describeMisuse = (name: string): string =>
-  `the stored variable ${name} cannot be used here, because stored variables supply only values inside containers and ` +
-  `host names; set ${name} in your shell, or give it the same value in .env`;
+  `the stored variable ${name} cannot be used here, because stored variables supply only values inside containers, ` +
+  `host names and passwords; set ${name} in your shell, or give it the same value in .env`;
 
 /** Reports whether the variable `name` may be stored where the text at `at` in the uninterpolated `file` uses it. */
 export function mayBeStored(file: JsonObject, at: YamlPath, name: string): boolean {
   const [section, , key, field] = at;
   if (isIgnoredExtension(section)) return true;
   if (section === "configs") return key === "content";
+  if (section === "volumes" && key === "driver_opts" && field === "o")
+    return /^(cifs|smb3)$/.test(String(valueAt(file, [...at.slice(0, 3), "type"])));
   if (section !== "services") return false;
 
   switch (key) {
@@ -44,15 +46,16 @@ export function mayBeStored(file: JsonObject, at: YamlPath, name: string): boole
     case "deploy":
       return field === "labels" && hostLabelPattern.test(keyOfEntry(file, at, name) ?? "");
     case "x-kubun":
-      return field === "host";
+      return isHostUse(at) || at.at(-1) === "password";
     default:
       return isIgnoredExtension(key);
   }
 }
 
 /** Reports whether a stored variable that is allowed at `at` supplies a host name. */
-export const isHostUse = ([section, , key]: YamlPath): boolean =>
-  section === "services" && (key === "labels" || key === "deploy" || key === "x-kubun");
+export const isHostUse = ([section, , key, field]: YamlPath): boolean =>
+  section === "services" &&
+  (key === "x-kubun" ? field === "host" || field === "redirect_from" : key === "labels" || key === "deploy");
 
 /** Such a key holds YAML anchors, whose aliases are checked where they are used. */
 const isIgnoredExtension = (key: string | number | undefined): boolean =>
@@ -60,12 +63,14 @@ const isIgnoredExtension = (key: string | number | undefined): boolean =>
 
 const hostLabelPattern = /^(traefik\.http\.routers\..+\.rule|caddy(_\d+)?)$/i;
 
+const valueAt = (file: JsonObject, at: YamlPath): unknown =>
+  at.reduce<unknown>((parent, step) => (parent as JsonObject)[step], file);
+
 /** Returns the key of a mapping's entry or of a `KEY=VALUE` item, or undefined if the variable may be part of that key. */
 function keyOfEntry(file: JsonObject, at: YamlPath, name: string): string | undefined {
   const last = at.at(-1);
   if (typeof last === "string") return last;
-  const item = at.reduce<unknown>((parent, step) => (parent as JsonObject)[step], file);
-  const [, key] = /^((?:\$\{[^{}]*\}|[^={}])*)=/.exec(String(item)) ?? [];
+  const [, key] = /^((?:\$\{[^{}]*\}|[^={}])*)=/.exec(String(valueAt(file, at))) ?? [];
   return key?.split(/\W+/).includes(name) ? undefined : key;
 }
 

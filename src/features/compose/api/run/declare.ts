@@ -25,7 +25,7 @@ import {
   unknownAuthor,
   volumeRisksOf,
 } from "#features/releases/api/index.ts";
-import { equalJson, getKey, mapValues } from "#lib/base/index.ts";
+import { shellQuoteIfNeeded, equalJson, getKey, mapValues } from "#lib/base/index.ts";
 import { type ConvertedProject, type ConvertedService, objectsInApplyOrder } from "../convert/convert.ts";
 import { serviceImageOf } from "../convert/container.ts";
 import type { Project } from "../model.ts";
@@ -273,12 +273,22 @@ async function findMissingExternals(
 ): Promise<readonly string[]> {
   const checks = names
     .flatMap((name) => services.get(name)!.externals)
-    .map(async ({ kind, name }) =>
+    .map(async ({ kind, name, given }) =>
       (await undefinedIfNotFound(client.get(resourceOf({ kind }), { namespace, name })))
         ? []
-        : [`the external ${kind}/${name} does not exist in the namespace ${namespace}; create it first`],
+        : [
+            `the external ${kind}/${name} does not exist in the namespace ${namespace}; ${remedyForExternal({ kind, name, given }, namespace)}`,
+          ],
     );
   return (await Promise.all(checks)).flat();
+}
+
+function remedyForExternal({ kind, name, given }: ConvertedService["externals"][number], namespace: string): string {
+  const quoted = shellQuoteIfNeeded(given);
+  if (kind === "PersistentVolumeClaim")
+    return `remove "external: true" to start with an empty volume, or copy Docker's with "agent volume import -n ${namespace} ${name} docker:${quoted}"`;
+  const type = kind === "Secret" ? "secret generic" : "configmap";
+  return `replace "external: true" with "file: FILE", or run "agent create ${type} ${name} -n ${namespace} --from-file=${quoted}=FILE"`;
 }
 
 /** Returns the objects of these services that the files no longer produce, old configuration, and unused networks. */

@@ -111,7 +111,7 @@ async function tryLiftPodSecurity(handle: ProjectHandle, labels: Labels): Promis
   // Only an administrator may remove the grant, so the server rejects this patch from anyone else.
   if (!(await tryLabel(handle, { [podSecurityEnforceLabel]: "privileged", [administratorsOnlyLabel]: null })))
     return false;
-  report(`namespace ${namespace}`, "Privileged");
+  report(`namespace ${namespace}`, "Allows host access");
   return true;
 }
 

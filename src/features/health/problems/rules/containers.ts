@@ -41,6 +41,7 @@ const startErrors: MessagePatterns = [
   [/\bexec [./]\S*: no such file/, "InterpreterMissing"],
   [/\bexec(: "| (?=[./]))(?<command>[^":]*)/, "ContainerNotStarted"],
   [/mount.*(not|is) a directory/i, "MountPathConflict"],
+  [/set the ulimit (?<name>\w+)/, "UlimitTooHigh"],
 ];
 
 export function containerCause(pod: Pod, context: RuleContext): Cause | undefined {
