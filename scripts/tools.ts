@@ -89,6 +89,14 @@ const tools = {
     withDependencies: true,
     binary: "usr/sbin/nginx",
   },
+  // This is the image of examples/git-deploy.yaml, after its first start.
+  builder: forGuest(
+    "usr/bin/buildah",
+    ...["base-files", "dash", "coreutils", "libc-bin", "sed", "grep"],
+    "buildah",
+    "netavark",
+    "git",
+  ),
   // These are the root file systems of virtual machines.
   guest: forGuest("usr/bin/systemd-run", ...guestPackages, "linux-image-cloud-amd64"),
   "guest-arm64": {
@@ -101,6 +109,7 @@ const tools = {
   "guest-lxc": forGuest("usr/bin/lxc-start", "lxc", "lxcfs", "uidmap", "apparmor"),
   "guest-apparmor": { ...forGuest("usr/bin/aa-enabled", "apparmor"), withDependencies: false },
   "guest-nfs": forGuest("usr/sbin/rpc.nfsd", "nfs-kernel-server"),
+  "guest-smb": forGuest("usr/libexec/ksmbd.tools", "ksmbd-tools"),
   "guest-network": forGuest("usr/sbin/nft", "nftables", "wireguard-go"),
   "guest-newest-kernel": { ...forGuest("usr/bin/kmod", "linux-image-cloud-amd64"), suite: "sid" },
   "guest-file-systems": forGuest("usr/sbin/mkfs.xfs", "xfsprogs", "btrfs-progs"),
@@ -188,6 +197,7 @@ const condaPackages = {
   gitea: { version: "1.25.5", binary: "gitea" },
   "minio-server": { version: "2025.01.20.14.49.07", binary: "minio" },
   ntfy: { version: "2.21.0", binary: "ntfy" },
+  "oauth2-proxy": { version: "7.15.1", binary: "oauth2-proxy" },
   traefik: { version: "3.7.1", binary: "traefik" },
 } as const;
 
