@@ -9,7 +9,7 @@ import {
   withNewPassword,
 } from "../api/generations.ts";
 import { backups, backupSchedules } from "../api/kinds/backup.ts";
-import { isTargetSecretName, newPassword } from "./target.ts";
+import { isTargetSecretName, newPassword } from "../api/target-secret.ts";
 
 /** Includes the Secrets of targets that have no backup left, because the next backup there would use their password. */
 export async function listTargetSecrets(client: Client): Promise<readonly Secret[]> {
@@ -36,7 +36,7 @@ export async function replaceBackupPassword(client: Client, generation: string):
   if (secrets.length === 0) return undefined;
   const password =
     secrets.map(({ data }) => data!["password"]!).find((each) => generationOfPassword(each) === generation) ??
-    passwordForGeneration(generation, newPassword());
+    passwordForGeneration(generation, newPassword(crypto));
   for (const secret of secrets.filter(({ data }) => data!["password"] !== password))
     await client.update(resourceReferences.secrets, { ...secret, data: withNewPassword(secret.data!, password) });
   return atob(password);

@@ -1,12 +1,12 @@
 import { type Client, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
-import { nextScheduleTimeMs, parseSchedule } from "#api/index.ts";
 import { openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, parseIntegerFlag, type Plan, UsageError } from "#cli/index.ts";
-import { finishedBackups, suspendedByRestoreAnnotation } from "../api/backups.ts";
+import { finishedBackups } from "../api/backups.ts";
 import { backupRules } from "../api/kinds/backup-rule.ts";
 import { backups, type BackupSchedule, backupSchedules } from "../api/kinds/backup.ts";
 import { restores } from "../api/kinds/restore.ts";
 import { expiredBackups, retentionExceptionsOf } from "../api/retention.ts";
+import { defaultScheduleName, isValidSchedule, nightly, saveSchedule, startScheduledBackup } from "../api/schedules.ts";
 import { formatSchedules } from "./backups.ts";
 import { prepareBackupTarget, targetFlags } from "./target.ts";
 
@@ -19,7 +19,7 @@ const syntax = defineCommand(
 )
   .with(targetFlags)
   .connected()
-  .optionWithDefault("--name <name>", "schedule name", "default")
+  .optionWithDefault("--name <name>", "schedule name", defaultScheduleName)
   .option("--keep-last <n>", "number of most recent backups to keep (default: 3)")
   .option("--keep-daily <n>", "number of daily backups to keep (default: 7)")
   .option("--keep-weekly <n>", "number of weekly backups to keep (default: 4)")
@@ -35,14 +35,9 @@ type Options = OptionsOf<typeof syntax>;
 
 export const backupScheduleCommand = syntax.plans(planSchedule);
 
-const merge = { type: "merge" } as const;
-
-const nightly = "0 3 * * *";
-
 /** Changes only the settings given as flags. Without `--suspend`, a suspended schedule resumes. */
 async function planSchedule(io: Io, cron: string | undefined, options: Options): Promise<Plan> {
-  const parsed = parseSchedule(cron ?? nightly);
-  if (typeof parsed === "string" || nextScheduleTimeMs(parsed, undefined, Date.now()) === undefined) {
+  if (!isValidSchedule(cron ?? nightly, Date.now())) {
     throw new UsageError(
       `${JSON.stringify(cron)} is not a valid schedule; use a form such as "${nightly}", "@hourly" or "@every 15m"`,
     );
@@ -72,18 +67,9 @@ async function planSchedule(io: Io, cron: string | undefined, options: Options):
     },
     async apply(print) {
       await saveSecret();
-      const schedule = before
-        ? await client.patch(
-            backupSchedules,
-            { name },
-            { metadata: { annotations: { [suspendedByRestoreAnnotation]: null } }, spec },
-            merge,
-          )
-        : await client.create(backupSchedules, { metadata: { name }, spec });
-      // The controller makes only a schedule's first backup at once.
+      const schedule = await saveSchedule(client, name, spec, before);
       const hasMoved = before !== undefined && before.spec.target.location !== target.location;
-      if (hasMoved && !suspend)
-        await client.create(backups, { metadata: { generateName: `${name}-` }, spec: { target, scheduleName: name } });
+      if (hasMoved && !suspend) await startScheduledBackup(client, schedule);
       const text = `backupschedule/${name} ${before ? "configured" : "created"}\n${formatSchedules([schedule])}`;
       print({ text, data: schedule });
       if ((!before || hasMoved) && !suspend)

@@ -15,15 +15,11 @@ import {
   snapshotTagOf,
 } from "../api/backups.ts";
 import { generationOfPassword, repositoryDirectory } from "../api/generations.ts";
+import { secretDataOf } from "../api/target-secret.ts";
+import type { ParsedTarget } from "../api/target-url.ts";
 import { ResticError, type ResticSnapshot } from "../restic/index.ts";
 import { createRestic, deriveClusterPassword } from "../restic/io.ts";
-import {
-  type CredentialOptions,
-  parseBackupTarget,
-  type ParsedTarget,
-  readResticPasswords,
-  secretDataOf,
-} from "./target.ts";
+import { type CredentialOptions, parseBackupTarget, readResticPasswords } from "./target.ts";
 
 export interface RestoreSourceOptions extends CredentialOptions {
   readonly from: string;

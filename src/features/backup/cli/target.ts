@@ -1,7 +1,6 @@
 /**
  * Flags that select a backup target and unlock it: `--to`, `--from`, the password and the restic backend credentials.
  */
-import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { dataPaths, readNodeFile } from "#app/index.ts";
@@ -9,20 +8,17 @@ import { checkNodeName, findDataDirectory, type LocalNodeOptions } from "#cli/co
 import { defineFlags, type Io, type OptionsOf, parseIntegerFlag, UsageError } from "#cli/index.ts";
 import {
   backupLimitSecondsMax,
-  backups,
-  backupSchedules,
   backupSecretNamespace as namespace,
   type BackupTarget,
-  finishedBackups,
   peerNodesBackupTarget,
   repositoryHostOf,
   nodeBackupTarget,
 } from "#features/backup/api/index.ts";
-import { resticBackends, backendEnvFor } from "#features/backup/restic/index.ts";
-import { trimPassword } from "#features/backup/restic/io.ts";
+import { backendEnvFor, trimPassword } from "#features/backup/restic/index.ts";
 import { decodeText, parseDuration, withoutByteOrderMark } from "#lib/base/index.ts";
 import { readUserBytes } from "#lib/base/io.ts";
-import { previousPasswords } from "../api/generations.ts";
+import { planTargetSecret, readTargetHistory } from "../api/target-secret.ts";
+import { type ParsedTarget, parseTargetUrl, type TargetUrlFault } from "../api/target-url.ts";
 
 export const credentialFlags = defineFlags()
   .option("--password-file <file>", "password or key file (default: $RESTIC_PASSWORD_FILE, $RESTIC_PASSWORD)")
@@ -42,40 +38,32 @@ export const targetFlags = defineFlags()
 
 type TargetOptions = OptionsOf<typeof targetFlags> & LocalNodeOptions & { readonly suspend?: boolean | undefined };
 
-export interface ParsedTarget {
-  /** A restic URL without a password, an absolute path, `nodes`, or `node:NODE:/DIRECTORY`. */
-  readonly url: string;
-  readonly credentials: Readonly<Record<string, string>>;
-}
-
 /** Parses `--to` or `--from`. Credentials are collected from the URL, the flags and restic's environment variables. */
 export function parseBackupTarget(text: string, options: CredentialOptions): ParsedTarget {
-  const [, scheme] = /^([a-z0-9]+):/.exec(text) ?? [];
-  if (/^(local:)?\s*$/.test(text)) throw new UsageError("the backup target is empty; specify a directory or a URL");
-  // ssh would parse such a host or user as an option.
-  if (/^sftp:(\/\/)?([^@/]*@)?-/.test(text)) throw new UsageError("a host or user name cannot begin with a dash");
-  if (text.includes(",")) throw new UsageError("the backup target must not contain a comma");
-  if (text === peerNodesBackupTarget || repositoryHostOf(text)?.directory?.startsWith("/"))
-    return { url: text, credentials: {} };
-  if (scheme === undefined || scheme === "local") return { url: resolve(text.replace(/^local:/, "")), credentials: {} };
-  if (!resticBackends.includes(scheme) || /^s3:\/\/[^./:]+(\/|$)/.test(text)) {
-    throw new UsageError(
-      `${scheme}:… is not a valid backup target; use a directory, nodes, node:NODE:/DIRECTORY, s3:https://HOST/BUCKET, ` +
-        "sftp:USER@HOST:/DIRECTORY or rest:https://HOST:PORT/",
-    );
-  }
-  const [userInfo = "", user, password = ""] =
-    (scheme === "rest" && /(?<=:\/\/)([^:/@]+)(?::([^/]*))?@/.exec(text)) || [];
+  const parsed = parseTargetUrl(text);
+  if (typeof parsed === "string") throw new UsageError(urlErrorOf(parsed, text));
+  if (parsed.type === "path") return { url: resolve(parsed.url), credentials: {} };
+  if (parsed.type === "node") return { url: parsed.url, credentials: {} };
   const files = { caCertificate: options.cacert, sshKey: options.sshKey, knownHosts: options.knownHosts };
   const credentials = {
     ...backendEnvFor(text, process.env),
-    ...(user && { RESTIC_REST_USERNAME: decodeURIComponent(user), RESTIC_REST_PASSWORD: decodeURIComponent(password) }),
+    ...parsed.credentials,
     ...Object.fromEntries(
       Object.entries(files).flatMap(([name, path]) => (path ? [[name, decodeText(read(path), path)]] : [])),
     ),
   };
-  return { url: text.replace(userInfo, "").replace(/\/+$/, ""), credentials };
+  return { url: parsed.url, credentials };
 }
+
+const urlErrorOf = (fault: TargetUrlFault, text: string): string =>
+  ({
+    Empty: "the backup target is empty; specify a directory or a URL",
+    Dash: "a host or user name cannot begin with a dash",
+    Comma: "the backup target must not contain a comma",
+    Scheme:
+      `${text.split(":")[0]}:… is not a valid backup target; use a directory, nodes, node:NODE:/DIRECTORY, s3:https://HOST/BUCKET, ` +
+      "sftp:USER@HOST:/DIRECTORY or rest:https://HOST:PORT/",
+  })[fault];
 
 /**
  * Returns the password from `--password-file` or restic's environment variables in base64, as restic reads it. The forms
@@ -101,16 +89,9 @@ function read(path: string): Uint8Array {
   }
 }
 
-/** Returns the `data` field of the target's Secret. */
-export const secretDataOf = (password: string, credentials: ParsedTarget["credentials"]): Record<string, string> => ({
-  ...Object.fromEntries(Object.entries(credentials).map(([name, value]) => [name, Buffer.from(value).toBase64()])),
-  password,
-});
-
 /**
  * Returns the target, and a function that writes its Secret. Without `--to`, the target defaults to `usual`, then to the
- * target that the cluster already uses, then to `nodes`. All targets share one password, unless the user provides a
- * different password for a new target.
+ * target that the cluster already uses, then to `nodes`.
  */
 export async function prepareBackupTarget(
   io: Io,
@@ -118,9 +99,8 @@ export async function prepareBackupTarget(
   options: TargetOptions,
   usual?: BackupTarget,
 ): Promise<{ readonly target: BackupTarget; readonly saveSecret: () => Promise<void> }> {
-  const [made, schedules] = await Promise.all([client.list(backups, {}), client.list(backupSchedules, {})]);
-  const usable = finishedBackups(made.items).filter(({ status }) => status!.phase !== "Failed");
-  const known = [...schedules.items, ...usable].map(({ spec }) => spec.target);
+  const history = await readTargetHistory(client);
+  const { known } = history;
   const { url, credentials } = parseBackupTarget(
     options.to ?? usual?.location ?? known[0]?.location ?? peerNodesBackupTarget,
     options,
@@ -137,7 +117,6 @@ export async function prepareBackupTarget(
       `the backups went to ${location}, but ${hostName} has left the cluster; choose another target with --to`,
     );
   const before = known.find((each) => each.location === location);
-  const name = before?.secretName ?? `backup-${createHash("sha256").update(location).digest("hex").slice(0, 10)}`;
   const copies =
     options.copies === undefined ? before?.copies : parseIntegerFlag("--copies", options.copies, { min: 1 });
   const limitsBefore = usual ?? before;
@@ -152,61 +131,29 @@ export async function prepareBackupTarget(
     );
   }
 
-  const readSecret = (secretName: string) =>
-    undefinedIfNotFound(client.get(resourceReferences.secrets, { namespace, name: secretName }));
-  const present = await readSecret(name);
-  const stored = present?.data?.["password"];
-  const forms = readResticPasswords(options);
-  const [given] = forms;
-  const newest = known[0] && (await readSecret(known[0].secretName));
-  const replaced = [present, newest].flatMap((secret) => previousPasswords(secret?.data ?? {}));
-  if (replaced.some((former) => forms.includes(trimPassword(former)))) {
+  const passwords = readResticPasswords(options);
+  const secret = await planTargetSecret(client, history, { location, credentials, passwords, random: crypto });
+  if (secret.refusal) {
     throw new UsageError(
-      '"agent rotate-credentials" has replaced this password; omit it, and unset RESTIC_PASSWORD and RESTIC_PASSWORD_FILE',
+      {
+        Replaced:
+          '"agent rotate-credentials" has replaced this password; omit it, and unset RESTIC_PASSWORD and RESTIC_PASSWORD_FILE',
+        Different: `the backups in ${location} use a different password; omit the password to use the one stored in the cluster`,
+        Missing: `the Secret ${namespace}/${secret.name} with the password for ${location} is missing; pass the password that you saved with --password-file`,
+      }[secret.refusal],
     );
   }
-  const isUsed = usable.some(({ spec }) => spec.target.location === location);
-  // A password that was re-entered after its Secret was lost may be wrong. Only a later successful backup proves that
-  // the password is right.
-  const isProven = usable.some(
-    ({ metadata, spec }) =>
-      spec.target.location === location && metadata.creationTimestamp! >= (present?.metadata.creationTimestamp ?? ""),
-  );
-  const hasFailed =
-    finishedBackups(made.items).find(({ spec }) => spec.target.location === location)?.status!.phase === "Failed";
-  const mayReplace = hasFailed && !isProven;
-  if (isUsed && !mayReplace && given && stored && !forms.includes(trimPassword(stored))) {
-    throw new UsageError(
-      `the backups in ${location} use a different password; omit the password to use the one stored in the cluster`,
-    );
-  }
-  if (isUsed && !given && !stored) {
-    throw new UsageError(
-      `the Secret ${namespace}/${name} with the password for ${location} is missing; pass the password that you saved with --password-file`,
-    );
-  }
-  const inherited = newest?.data?.["password"];
-  const chosen = (isUsed && !mayReplace ? stored : undefined) ?? given ?? stored ?? inherited;
-  const password = chosen ?? btoa(newPassword());
-  const secret = {
-    metadata: { ...present?.metadata, namespace, name },
-    data: { ...present?.data, ...secretDataOf(password, credentials) },
-  };
   const saveSecret = async () => {
-    await (present
-      ? client.update(resourceReferences.secrets, secret)
-      : client.create(resourceReferences.secrets, secret));
-    // The user may not have saved the password that a failed attempt printed, so keep printing the password until a
-    // backup has succeeded.
-    if (chosen === undefined || (given === undefined && known.length === 0)) {
+    await secret.save();
+    if (secret.passwordToKeep !== undefined) {
       io.error(
-        `Your backups are encrypted with this password. Store it outside the cluster: you cannot restore without it.\n\n  ${atob(password)}\n\n`,
+        `Your backups are encrypted with this password. Store it outside the cluster: you cannot restore without it.\n\n  ${atob(secret.passwordToKeep)}\n\n`,
       );
     }
   };
   const target = {
     location,
-    secretName: name,
+    secretName: secret.name,
     ...(copies !== undefined && { copies }),
     ...(hookBudgetSeconds && { hookBudgetSeconds }),
     ...(timeoutSeconds && { timeoutSeconds }),
@@ -221,11 +168,6 @@ function parseLimit(flag: string, text: string | undefined): number | undefined 
   if (seconds >= 1 && seconds <= backupLimitSecondsMax) return seconds;
   throw new UsageError(`${flag} must be a duration from 1s to ${backupLimitSecondsMax / 3600}h, such as 30m`);
 }
-
-/** Matches the names that `prepareBackupTarget` chooses. */
-export const isTargetSecretName = (name: string): boolean => /^backup-[0-9a-f]{10}$/.test(name);
-
-export const newPassword = (): string => crypto.getRandomValues(new Uint8Array(16)).toHex().match(/.{4}/g)!.join("-");
 
 function localNodeFor(directory: string, options: LocalNodeOptions): string {
   const paths = dataPaths(findDataDirectory(options));

@@ -19,7 +19,7 @@ import {
   planBackup,
   planImageBackup,
 } from "./backup/plan.ts";
-import { planNamespaceRestore } from "./restore/namespace-plan.ts";
+import { planNamespaceRestore } from "../api/restore/namespace-plan.ts";
 import { planBackupSchedule, type BackupScheduleInput } from "./schedule/plan.ts";
 
 const target = { location: "nodes", secretName: "s" };

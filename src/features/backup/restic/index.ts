@@ -1,5 +1,5 @@
 export { resticErrorOf, resticInstallHint } from "./failures.ts";
-export { resticBackends, backendEnvFor } from "./invocation.ts";
+export { resticBackends, backendEnvFor, trimPassword } from "./invocation.ts";
 export * from "./types.ts";
 export { failureReasonSchema, resticBackupSummarySchema } from "./output.ts";
 export { pathOfDamagedFile } from "./damage.ts";

@@ -28,6 +28,10 @@ export function backendEnvFor(url: string, all: Readonly<Record<string, string |
   );
 }
 
+/** Trims the whitespace that restic ignores around a password, which is in base64. */
+export const trimPassword = (password: string): string =>
+  btoa(atob(password).replaceAll(/^[\t\n\r ]+|(?<![\t\n\r ])[\t\n\r ]+$/g, ""));
+
 export interface ResticInvocation {
   readonly flags: readonly string[];
   readonly variables: Readonly<Record<string, string>>;

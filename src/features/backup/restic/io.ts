@@ -1,3 +1,3 @@
 export { createRestic, findRestic } from "./runner.ts";
 export { keepDamagedFiles, listRepository, repositoryFreeBytes, serveRepository } from "./rest-server.ts";
-export { deriveClusterPassword, deriveNodePassword, trimPassword } from "./passwords.ts";
+export { deriveClusterPassword, deriveNodePassword } from "./passwords.ts";

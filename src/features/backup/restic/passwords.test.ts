@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { deriveClusterPassword, deriveNodePassword, trimPassword } from "./passwords.ts";
+import { trimPassword } from "./invocation.ts";
+import { deriveClusterPassword, deriveNodePassword } from "./passwords.ts";
 
 // The digests are from Python's hashlib.scrypt. If they change, no existing backup can be opened.
 test("derived passwords never change", async () => {

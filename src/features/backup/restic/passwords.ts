@@ -3,6 +3,7 @@
  * passwords are in base64.
  */
 import { scrypt } from "node:crypto";
+import { trimPassword } from "./invocation.ts";
 
 /**
  * Returns the password of a node's repository. The node learns this password, and therefore the repository's master
@@ -14,10 +15,6 @@ export const deriveNodePassword = (userPassword: string, nodeName: string): Prom
 /** Returns the password that kubun uses for the cluster repository. It never leaves the servers. */
 export const deriveClusterPassword = (userPassword: string): Promise<string> =>
   derive(trimPassword(userPassword), "kubun backup of the cluster");
-
-/** Trims the whitespace that restic ignores around a password. */
-export const trimPassword = (password: string): string =>
-  btoa(atob(password).replaceAll(/^[\t\n\r ]+|(?<![\t\n\r ])[\t\n\r ]+$/g, ""));
 
 /** scrypt (RFC 7914) makes it expensive to guess the user's password from a derived password. */
 function derive(userPassword: string, purpose: string): Promise<string> {

@@ -1,14 +1,7 @@
 /** Reports replicated volumes that would not survive the loss of their node. */
-import type { CoreClusterState, RuleContext } from "#api/problems/index.ts";
-import {
-  isBeingReclaimed,
-  isLocalVolumeUsed,
-  type LiveObject,
-  localVolumeNodeOf,
-  needsStandbyCopy,
-  volumeHolderOf,
-} from "#api/index.ts";
-import type { PersistentVolume } from "#api/types/core.v1.ts";
+import type { RuleContext } from "#api/problems/index.ts";
+import { isLocalVolumeUsed, localVolumeNodeOf, volumeHolderOf } from "#api/index.ts";
+import { awaitsStandby } from "../api/awaits-standby.ts";
 import { lostDirectoriesOn } from "../api/lost-files.ts";
 import {
   replicationFor,
@@ -48,13 +41,6 @@ export function* replicationProblems(state: ReplicationState, context: RuleConte
     else if (phase === "Current" && detail !== undefined && context.isOverdue(since))
       yield { code: "FailoverManual", ...common, node: standby, parameters: { standby, node } };
   }
-}
-
-/** Reports whether a deleted claim's volume has lost its files, and has not begun to fail over. */
-export function awaitsStandby(volume: PersistentVolume, { nodes, localVolumeInventories }: CoreClusterState): boolean {
-  if (!isBeingReclaimed(volume) || volumeHolderOf(volume)) return false;
-  const isOfPrimary = ({ metadata }: LiveObject): boolean => metadata.name === localVolumeNodeOf(volume);
-  return needsStandbyCopy(volume, nodes?.find(isOfPrimary), localVolumeInventories?.find(isOfPrimary));
 }
 
 function* waitingDeletions(

@@ -1,30 +1,18 @@
 /** `agent volume restore`: replaces a claim's files. The current directory is set aside. */
+import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import {
-  type Client,
-  describeReplacedFiles,
-  undefinedIfNotFound,
-  resourceReferences,
-  switchVolumes,
-} from "#api/client/index.ts";
-import {
-  controllerOf,
   describeHolder,
-  isHeldBy,
   volumeRecordOf,
-  formatTime,
   formerDirectoriesOf,
   isConditionTrue,
   keyOf,
   localVolumeAnnotations,
   localDirectoryOf,
   localVolumeNodeOf,
-  type LocalVolumeLocation,
-  mustRestartForVolume,
   newVolumeDirectoryName,
-  newLocalVolume,
   usesVolume,
 } from "#api/index.ts";
-import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
+import type { PersistentVolume } from "#api/types/core.v1.ts";
 import { describeSetAside, localVolumeOf, parseClaimName } from "#cli/commands/index.ts";
 import { awaitStoppedPods, checkNodeIsReady, openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, type Plan, UsageError } from "#cli/index.ts";
@@ -32,6 +20,14 @@ import { backupRules, savedPathAnnotation } from "#features/backup/api/index.ts"
 import { planSourceRestore } from "#features/backup/cli/restore/claim-or-path.ts";
 import { newClaim } from "#features/backup/cli/restore/new-claim.ts";
 import { backupSourceIdOf } from "#features/backup/cli/volume/rules.ts";
+import {
+  blockingHolderOf,
+  createVolume,
+  findBarePod,
+  type NewLocation,
+  switchDirectory,
+  usedLocation,
+} from "../api/switch-directory.ts";
 import type { UnknownDirectory, VolumeOverview } from "../problems/overview.ts";
 import { findUnknownDirectory, readVolumeOverview } from "./directories.ts";
 import { planPromotion } from "./promote.ts";
@@ -67,16 +63,8 @@ type Options = OptionsOf<typeof syntax>;
 
 export const volumeRestoreCommand = syntax.plans(planRestore);
 
-const {
-  persistentVolumeClaims: claimResource,
-  persistentVolumes: volumeResource,
-  pods: podResource,
-} = resourceReferences;
+const { persistentVolumeClaims: claimResource, pods: podResource } = resourceReferences;
 const merge = { type: "merge" } as const;
-/** No Restore can have this name. If the command is killed, the leader finishes the switch. */
-const holder = { kind: "restore", name: "" } as const;
-
-type NewLocation = LocalVolumeLocation & { readonly annotations: Readonly<Record<string, string | null>> };
 
 export async function planRestore(io: Io, argument: string, options: Options): Promise<Plan> {
   if ([options.backup, options.directory, options.standby, options.empty].filter(Boolean).length > 1) {
@@ -114,7 +102,7 @@ export async function planRestore(io: Io, argument: string, options: Options): P
       describe: () => ({ text: `This gives the claim ${claimName} the files of ${options.directory}.\n`, data }),
       async apply(print) {
         const receiver = claim ?? (await client.create(claimResource, newClaim({ namespace, name: claimName }, dir)));
-        await createVolume(client, receiver, dir, podConstraintsOf(surveyed, options.directory!));
+        await createVolume(client, receiver, locationOfDirectory(dir), podConstraintsOf(surveyed, options.directory!));
         print({ text: `persistentvolumeclaim/${claimName} has the files of ${options.directory}\n`, data });
       },
     };
@@ -127,15 +115,11 @@ export async function planRestore(io: Io, argument: string, options: Options): P
   } = surveyed.volumes.find((each) => each.volume.metadata.uid === volume.metadata.uid)!;
   const hasFiles = state === "Present" || state === "Conflict";
   const record = volumeRecordOf(volume);
-  if (record.holder !== undefined && record.holder.kind !== "conflict" && !isHeldBy(record, holder))
-    throw new UsageError(`the volume ${describeHolder(record.holder)}; wait until that has finished`);
+  const blocker = blockingHolderOf(volume);
+  if (blocker) throw new UsageError(`the volume ${describeHolder(blocker)}; wait until that has finished`);
   const directory = isSwitched ? { nodeName: oldNode, name: oldDirectory } : dir;
   const location = directory ? locationOfDirectory(directory) : await emptyLocation(client, volume, options.node);
-  const podsToReplace = async () =>
-    (await client.list(podResource, { namespace })).items.filter(
-      (pod) => usesVolume(pod, volume) && mustRestartForVolume(pod, location.nodeName),
-    );
-  const bare = (await podsToReplace()).find((pod) => controllerOf(pod) === undefined);
+  const bare = findBarePod((await client.list(podResource, { namespace })).items, volume, location.nodeName);
   if (bare !== undefined && !options.force) {
     throw new UsageError(
       `no controller would create the pod ${keyOf(bare)} again; delete it first, or allow that with --force`,
@@ -150,11 +134,7 @@ export async function planRestore(io: Io, argument: string, options: Options): P
     interaction: hasFiles ? "confirm" : "quiet",
     describe: () => ({ text, data }),
     async apply(print) {
-      const nowMs = Date.now();
-      const kept = isSwitched ? undefined : await describeReplacedFiles(client, volume, { nowMs });
-      const { nodeName, directory: name, annotations } = location;
-      const change = { volume, from: record.current, to: `${nodeName}/${name}`, nowMs, kept, annotations };
-      const pods = await switchVolumes(client, holder, [change], () => false);
+      const pods = await switchDirectory(client, volume, location, Date.now());
       await awaitStoppedPods(io, client, (pod) => usesVolume(pod, volume), namespace);
 
       const outcome = directory ? `has the files of ${options.directory}` : `is empty, on ${location.nodeName}`;
@@ -191,11 +171,8 @@ async function planEmptyHostPath(client: Client, id: string): Promise<Plan | und
   };
 }
 
-const locationOfDirectory = ({ nodeName, name }: Pick<UnknownDirectory, "nodeName" | "name">): NewLocation => ({
-  nodeName,
-  directory: name,
-  annotations: { [localVolumeAnnotations.used]: formatTime(Date.now()) },
-});
+const locationOfDirectory = ({ nodeName, name }: Pick<UnknownDirectory, "nodeName" | "name">): NewLocation =>
+  usedLocation({ nodeName, directory: name }, Date.now());
 
 /** Uses a new directory name, so that old files that reappear are reported instead of being mounted. */
 async function emptyLocation(
@@ -222,25 +199,4 @@ function podConstraintsOf({ volumes }: VolumeOverview, location: string): Readon
   );
   const constraints = former?.volume.metadata.annotations?.[key];
   return constraints === undefined ? {} : { [key]: constraints };
-}
-
-/** The files are older than this claim, so they are retained when the claim is deleted. */
-async function createVolume(
-  client: Client,
-  claim: PersistentVolumeClaim,
-  directory: UnknownDirectory,
-  inherited: Readonly<Record<string, string>>,
-): Promise<void> {
-  const { nodeName, annotations } = locationOfDirectory(directory);
-  const volume = newLocalVolume(claim, {
-    name: claim.spec?.volumeName || `pvc-${claim.metadata.uid}`,
-    nodeName,
-    reclaimPolicy: "Retain",
-    annotations: {
-      ...inherited,
-      ...(annotations as Record<string, string>),
-      [localVolumeAnnotations.directory]: directory.name,
-    },
-  });
-  await client.create(volumeResource, volume);
 }

@@ -9,12 +9,12 @@ import type { Backup } from "../../api/kinds/backup.ts";
 import { type Restore, restores } from "../../api/kinds/restore.ts";
 import type { BackupContext } from "../engine.ts";
 import { BackupRepositories } from "../repositories.ts";
-import { describeRestoredAccess } from "./access.ts";
+import { describeRestoredAccess } from "../../api/restore/access.ts";
 import { planNamespaceCopy } from "./copy/plan.ts";
-import { type PlannedObject, planNamespaceRestore } from "./namespace-plan.ts";
+import { type PlannedObject, planNamespaceRestore } from "../../api/restore/namespace-plan.ts";
 import { readFromAnyCopy } from "./restore-copies.ts";
 import { restoreImages } from "./restore-images.ts";
-import { restoreObjects, volumeNameOf } from "./restore-objects.ts";
+import { restoreObjects, volumeNameOf } from "../../api/restore/restore-objects.ts";
 
 /** The API server accepts no larger object. */
 const lineLengthMax = 8 * 2 ** 20;

@@ -1,41 +1,13 @@
-/** Reads what has been deleted, for `agent undelete` and `agent erase`. */
-import { type Client, resourceReferences } from "#api/client/index.ts";
-import {
-  type DeletedClaim,
-  deletedClaims,
-  type DeletedNamespace,
-  deletedNamespaces,
-  isLocalVolume,
-  isReason,
-  localVolumeInventories,
-} from "#api/index.ts";
+/** Arguments and messages that `agent undelete` and `agent erase` share. */
+import type { Client } from "#api/client/index.ts";
+import { isReason, parseLocation } from "#api/index.ts";
 import { localTimestampOf } from "#api/problems/index.ts";
-import type { Namespace, PersistentVolume } from "#api/types/core.v1.ts";
 import { parseClaimName } from "#cli/commands/index.ts";
 import { awaitResult } from "#cli/connection/index.ts";
 import { type Io, UsageError } from "#cli/index.ts";
-import { type FormerClaim, formerClaimsOf } from "../../problems/deleted.ts";
-
-const { namespaces: namespaceResource, nodes, persistentVolumeClaims, persistentVolumes } = resourceReferences;
-
-/** A standby that is up begins the failover of a volume with lost files well within this time. */
-const standbyMsMax = 10_000;
-
-/** The deleted claims and namespaces are in order, the latest first. */
-export interface Deletions {
-  readonly claims: readonly FormerClaim[];
-  /** Includes those that have only former copies left. */
-  readonly claimRecords: readonly DeletedClaim[];
-  readonly namespaces: readonly DeletedNamespace[];
-  readonly liveNamespaces: ReadonlyMap<string, Namespace>;
-  readonly volumes: readonly PersistentVolume[];
-}
-
-export interface Target {
-  readonly namespace: string;
-  /** Undefined if the target is the namespace. */
-  readonly claim: string | undefined;
-}
+import type { FormerClaim } from "../../api/former-claims.ts";
+import type { UndeleteContext } from "../../api/undelete/context.ts";
+import type { Target } from "../../api/undelete/deletions.ts";
 
 export function parseTarget(words: readonly string[], usualNamespace: string): Target {
   const [, kind = "", name = ""] = /^([a-z]+)[ /](\S+)$/.exec(words.join(" ")) ?? [];
@@ -48,80 +20,34 @@ export function parseTarget(words: readonly string[], usualNamespace: string): T
   return { namespace, claim };
 }
 
-export async function readDeletions(client: Client): Promise<Deletions> {
-  const { items: saved } = await client.list(deletedNamespaces, {}).catch((error: unknown) => {
-    if (isReason(error, "NotFound")) throw new UsageError("this cluster does not keep what is deleted; upgrade it");
-    if (isReason(error, "Forbidden"))
-      throw new UsageError("only a cluster administrator can see, undo and erase deletions");
-    throw error;
-  });
-  // A DeletedClaim is created before its volume is deleted, so this order misses no claim.
-  const { items: volumes } = await client.list(persistentVolumes, {});
-  const [records, inventories, live, machines] = await Promise.all([
-    client.list(deletedClaims, {}),
-    client.list(localVolumeInventories, {}),
-    client.list(namespaceResource, {}),
-    client.list(nodes, {}),
-  ]);
-  return {
-    claims: formerClaimsOf({
-      deletedClaims: records.items,
-      persistentVolumes: volumes,
-      localVolumeInventories: inventories.items,
-      namespaces: live.items,
-      nodes: machines.items,
-    }),
-    claimRecords: records.items,
-    namespaces: saved.toSorted((a, b) => b.metadata.creationTimestamp!.localeCompare(a.metadata.creationTimestamp!)),
-    liveNamespaces: new Map(live.items.map((each) => [each.metadata.name, each])),
-    volumes,
-  };
-}
+export const undeleteContextOf = (io: Io, client: Client): UndeleteContext => ({
+  client,
+  world: io,
+  signal: io.signal,
+  awaitResult: (awaited) => awaitResult(io, awaited),
+});
 
-/** Waits until a deletion of the target has finished. `agent delete` returns before the volumes are released. */
-export async function readSettledDeletions(io: Io, client: Client, target: Target): Promise<Deletions> {
-  const startMs = io.clock.monotonicMs();
-  const findStep = (deletions: Deletions) => {
-    const isLate = io.clock.monotonicMs() - startMs >= standbyMsMax;
-    const waiting = new Set(
-      deletions.claims.flatMap(({ id, files }) => (isLate && files === "AwaitsStandby" ? id : [])),
-    );
-    const volumes = deletions.volumes.filter(({ metadata }) => !waiting.has(metadata.uid));
-    return findPendingStep(client, target, { ...deletions, volumes });
-  };
-  const deletions = await readDeletions(client);
-  if ((await findStep(deletions)) === undefined) return deletions;
-  await awaitResult(io, {
-    activity: "waiting until the deletion has finished",
-    read: async () => findStep(await readDeletions(client)),
-    pendingOf: (step) => step,
-    stallMsMax: 2 * 60_000,
-    advice: "A deletion cannot be stopped halfway. Let it finish, and run this command again.",
-  });
-  return readDeletions(client);
+export function explainUnreadable(error: unknown): never {
+  if (isReason(error, "NotFound")) throw new UsageError("this cluster does not keep what is deleted; upgrade it");
+  if (isReason(error, "Forbidden"))
+    throw new UsageError("only a cluster administrator can see, undo and erase deletions");
+  throw error;
 }
-
-async function findPendingStep(client: Client, { namespace, claim: name }: Target, deletions: Deletions) {
-  if (deletions.liveNamespaces.get(namespace)?.metadata.deletionTimestamp)
-    return `the namespace ${namespace} is terminating`;
-  const { items: claims } = await client.list(persistentVolumeClaims, { namespace });
-  if (claims.some(({ metadata }) => metadata.name === name && metadata.deletionTimestamp))
-    return `the claim ${name} is terminating, and stays until no pod uses it`;
-  const releasing = deletions.volumes.find((volume) => {
-    const { claimRef, persistentVolumeReclaimPolicy: policy } = volume.spec;
-    if (!claimRef?.uid || claimRef.namespace !== namespace || (name ?? claimRef.name) !== claimRef.name) return false;
-    if (claims.some((claim) => claim.metadata.uid === claimRef.uid)) return false;
-    return policy === "Retain" ? volume.status?.phase !== "Released" : isLocalVolume(volume);
-  });
-  return releasing && `the volume ${releasing.metadata.name} is being released`;
-}
-
-/** An ID may be abbreviated. Without one, every deletion matches. */
-export const matchesId = (id: string, given: string | undefined): boolean => id.startsWith(given ?? "");
 
 export const shortIdOf = (id: string): string => id.slice(0, 8);
 
 export const formatMinute = (time: string): string => localTimestampOf(Date.parse(time)).slice(0, 16);
 
-export const isClaimOf = ({ claim: { metadata } }: Pick<FormerClaim, "claim">, target: Target): boolean =>
-  metadata.namespace === target.namespace && (target.claim ?? metadata.name) === metadata.name;
+/** Completes the sentence "its files …". */
+export function describeFiles({ files, location = "", record }: FormerClaim): string {
+  const { nodeName } = parseLocation(location);
+  const freed = record?.status?.freed?.find(({ directory }) => directory === location);
+  return {
+    Kept: "are kept",
+    NodeDown: `are on the node ${nodeName}, which is not ready`,
+    AwaitsStandby: `are lost on the node ${nodeName}, and their standby cannot take over yet`,
+    NodeRemoved: `were on the node ${nodeName}, which has left the cluster`,
+    Gone: `are no longer on the node ${nodeName}${freed ? ` (since ${formatMinute(freed.time)})` : ""}, which frees deleted files when it needs the room`,
+    Erasing: "have expired or were erased",
+  }[files];
+}

@@ -9,8 +9,9 @@ import {
 } from "#api/index.ts";
 import { awaitResult, openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, type Plan, UsageError } from "#cli/index.ts";
-import type { FormerClaim } from "../../problems/deleted.ts";
-import { isClaimOf, matchesId, parseTarget, readSettledDeletions } from "./deletions.ts";
+import type { FormerClaim } from "../../api/former-claims.ts";
+import { isClaimOf, matchesId, readSettledDeletions } from "../../api/undelete/deletions.ts";
+import { explainUnreadable, parseTarget, undeleteContextOf } from "./deletions.ts";
 
 const syntax = defineCommand(
   "erase <resource...>",
@@ -27,7 +28,7 @@ export const eraseCommand = syntax.plans(planErase);
 async function planErase(io: Io, words: readonly string[], options: OptionsOf<typeof syntax>): Promise<Plan> {
   const { client, namespace: usualNamespace } = await openSession(io, options);
   const target = parseTarget(words, usualNamespace);
-  const deletions = await readSettledDeletions(io, client, target);
+  const deletions = await readSettledDeletions(undeleteContextOf(io, client), target).catch(explainUnreadable);
   const { claimRecords, namespaces: saved, liveNamespaces } = deletions;
   const isNamespace = target.claim === undefined;
   const liveUid = liveNamespaces.get(target.namespace)?.metadata.uid;

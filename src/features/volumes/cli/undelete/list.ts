@@ -2,41 +2,12 @@
 import { deletionRetentionAnnotation, parseDeletionRetention, retentionNamespace } from "#api/index.ts";
 import type { Report } from "#cli/index.ts";
 import { formatTable } from "#cli/output/index.ts";
-import { type Deletions, formatMinute, shortIdOf } from "./deletions.ts";
+import type { Deletions } from "../../api/undelete/deletions.ts";
+import { deletionRowsOf } from "../../api/undelete/rows.ts";
+import { formatMinute, shortIdOf } from "./deletions.ts";
 
-interface DeletionRow {
-  readonly kind: "Namespace" | "PersistentVolumeClaim";
-  readonly namespace: string;
-  readonly name: string;
-  readonly id: string;
-  readonly deletionTime: string;
-  /** Absent for a retained volume, which never expires, and for one that awaits its standby. */
-  readonly expirationTime: string | undefined;
-  readonly state: string;
-}
-
-export function listDeletions({ namespaces, claims }: Deletions, selected: string | undefined): Report {
-  const all: readonly DeletionRow[] = [
-    ...namespaces.map(({ metadata, spec: { namespace, expirationTime }, status }): DeletionRow => ({
-      kind: "Namespace",
-      namespace,
-      name: namespace,
-      id: metadata.name,
-      deletionTime: metadata.creationTimestamp!,
-      expirationTime,
-      state: status?.parts ? "Kept" : "NotSaved",
-    })),
-    ...claims.map(({ claim: { metadata }, id, deletionTime, record, files }): DeletionRow => ({
-      kind: "PersistentVolumeClaim",
-      namespace: metadata.namespace ?? "",
-      name: metadata.name,
-      id,
-      deletionTime,
-      expirationTime: record?.spec.expirationTime,
-      state: files,
-    })),
-  ];
-  const data = all
+export function listDeletions(deletions: Deletions, selected: string | undefined): Report {
+  const data = deletionRowsOf(deletions)
     .filter(({ namespace }) => (selected ?? namespace) === namespace)
     .toSorted((a, b) => a.namespace.localeCompare(b.namespace));
   const rows = data.map(({ kind, namespace, name, id, deletionTime, expirationTime, state }) => [

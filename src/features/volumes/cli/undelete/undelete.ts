@@ -1,7 +1,8 @@
 import { openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, type Plan } from "#cli/index.ts";
+import { readDeletions, readSettledDeletions } from "../../api/undelete/deletions.ts";
 import { planClaim } from "./claim.ts";
-import { parseTarget, readDeletions, readSettledDeletions } from "./deletions.ts";
+import { explainUnreadable, parseTarget, undeleteContextOf } from "./deletions.ts";
 import { describeRetention, listDeletions } from "./list.ts";
 import { planNamespace } from "./namespace.ts";
 
@@ -23,14 +24,16 @@ export const undeleteCommand = syntax.plans(planUndelete);
 async function planUndelete(io: Io, words: readonly string[], options: UndeleteOptions): Promise<Plan> {
   const { client, namespace: usualNamespace } = await openSession(io, options);
   if (words.length === 0) {
-    const all = await readDeletions(client);
+    const all = await readDeletions(client).catch(explainUnreadable);
     const report = listDeletions(all, options.namespace);
     io.error(describeRetention(all));
     return { interaction: "quiet", describe: () => report, apply: async (print) => print(report) };
   }
   const { namespace, claim } = parseTarget(words, usualNamespace);
-  const deletions = await readSettledDeletions(io, client, { namespace, claim });
+  const deletions = await readSettledDeletions(undeleteContextOf(io, client), { namespace, claim }).catch(
+    explainUnreadable,
+  );
   return claim === undefined
     ? planNamespace(io, client, { name: namespace, id: options.id, deletions })
-    : planClaim(io, client, { namespace, name: claim, deletions }, options);
+    : planClaim(io, client, { namespace, name: claim, id: options.id, deletions }, options);
 }

@@ -17,7 +17,7 @@ import {
 } from "#api/index.ts";
 import type { PersistentVolumeClaim, PodSpec, Volume, VolumeMount } from "#api/types/core.v1.ts";
 import { type BackedUpVolume, nfsShareId } from "#features/backup/api/index.ts";
-import type { NamespaceRestoreInput, PlannedObject } from "../namespace-plan.ts";
+import type { NamespaceRestoreInput, PlannedObject } from "#features/backup/api/restore/namespace-plan.ts";
 import { pinnedNodeOf } from "../repin.ts";
 
 /** A mount of storage that pods in other namespaces can mount too. */

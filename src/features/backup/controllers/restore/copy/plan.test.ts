@@ -4,7 +4,7 @@ import { type KubeObject, podSpecOf } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import type { BackedUpVolume } from "../../../api/kinds/backup.ts";
 import { startCommandsOf } from "../../../api/stopped-workloads.ts";
-import type { NamespaceRestoreInput } from "../namespace-plan.ts";
+import type { NamespaceRestoreInput } from "#features/backup/api/restore/namespace-plan.ts";
 import { planNamespaceCopy } from "./plan.ts";
 
 const object = (kind: string, fields: object, metadata: object = {}): KubeObject => ({

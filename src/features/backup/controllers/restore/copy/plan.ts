@@ -15,7 +15,7 @@ import {
   type NamespaceRestoreInput,
   type PlannedObject,
   planNamespaceRestore,
-} from "../namespace-plan.ts";
+} from "#features/backup/api/restore/namespace-plan.ts";
 import { isolateAddresses, needsOwnPort } from "./addresses.ts";
 import { MountIsolator } from "./mounts.ts";
 import { createReferenceRewriter } from "./references.ts";

@@ -3,7 +3,7 @@ import { type Draft, type KubeObject, namespaceImagePrefix } from "#api/index.ts
 import { networkLabelPrefix } from "#api/kubun/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { parseJson } from "#lib/base/index.ts";
-import type { NamespaceRestoreInput } from "../namespace-plan.ts";
+import type { NamespaceRestoreInput } from "#features/backup/api/restore/namespace-plan.ts";
 import { isGatewayObject } from "./addresses.ts";
 
 /** The fields in which a short host name can be told from an object's name or a label. */

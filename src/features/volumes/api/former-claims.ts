@@ -12,7 +12,7 @@ import {
 } from "#api/index.ts";
 import type { CoreClusterState } from "#api/problems/index.ts";
 import type { PersistentVolume } from "#api/types/core.v1.ts";
-import { awaitsStandby } from "#features/replication/problems/rules.ts";
+import { awaitsStandby } from "#features/replication/api/awaits-standby.ts";
 
 /** A deleted claim that has left a DeletedClaim, or a volume that is retained or waits for its standby. */
 export interface FormerClaim extends SavedClaim {

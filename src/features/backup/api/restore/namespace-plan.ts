@@ -13,8 +13,8 @@ import {
 import type { Job } from "#api/types/batch.v1.ts";
 import type { PersistentVolumeClaim, Pod, Secret, Service } from "#api/types/core.v1.ts";
 import type { RoleBinding } from "#api/types/rbac.v1.ts";
-import type { BackupRule } from "../../api/kinds/backup-rule.ts";
-import type { BackedUpVolume } from "../../api/kinds/backup.ts";
+import type { BackupRule } from "../kinds/backup-rule.ts";
+import type { BackedUpVolume } from "../kinds/backup.ts";
 
 export interface NamespaceRestoreInput {
   readonly source: string;

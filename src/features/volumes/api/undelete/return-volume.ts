@@ -1,6 +1,5 @@
 /** Gives the volume of a deleted claim to the claim that replaces it. Each step can be repeated. */
 import {
-  type Client,
   ignoreAlreadyExists,
   type ResourceReference,
   resourceReferences,
@@ -21,11 +20,9 @@ import {
 import { callKubelet, kubeletRoutes } from "#api/kubelet/index.ts";
 import { restoredByAnnotation } from "#api/kubun/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
-import { awaitResult } from "#cli/connection/index.ts";
-import { type Io, UsageError } from "#cli/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import type { FormerClaim } from "../../problems/deleted.ts";
-import { formatMinute } from "./deletions.ts";
+import type { FormerClaim } from "../former-claims.ts";
+import type { UndeleteContext } from "./context.ts";
 
 const { persistentVolumeClaims, persistentVolumes } = resourceReferences;
 
@@ -40,8 +37,7 @@ export const isUndeleted = ({ metadata }: KubeObject): boolean =>
 
 /** Keeps a record from expiring while it is used. */
 export async function postponeExpiration<T extends DeletedClaim | DeletedNamespace>(
-  { clock }: Io,
-  client: Client,
+  { client, world: { clock } }: UndeleteContext,
   resource: ResourceReference<T>,
   { metadata: { name, uid }, spec }: T,
 ): Promise<void> {
@@ -50,11 +46,16 @@ export async function postponeExpiration<T extends DeletedClaim | DeletedNamespa
   const patch = { metadata: { uid }, spec: { expirationTime } };
   const patched = await undefinedIfNotFound(client.patch(resource, { name }, patch, merge));
   if (patched === undefined || patched.metadata.deletionTimestamp)
-    throw new UsageError("the deleted data has just expired, and cannot be brought back");
+    throw new Error("the deleted data has just expired, and cannot be brought back");
 }
 
 /** Returns false if the node has freed the files meanwhile. */
-export async function returnVolume(io: Io, client: Client, former: FormerClaim, claim: PersistentVolumeClaim) {
+export async function returnVolume(
+  context: UndeleteContext,
+  former: FormerClaim,
+  claim: PersistentVolumeClaim,
+): Promise<boolean> {
+  const { client } = context;
   const { metadata, spec } = former.volume;
   const { namespace, name, uid } = claim.metadata;
   const claimRef = { apiVersion: "v1", kind: "PersistentVolumeClaim", namespace, name, uid };
@@ -64,7 +65,7 @@ export async function returnVolume(io: Io, client: Client, former: FormerClaim, 
     await client.patch(persistentVolumes, { name: metadata.name }, patch, merge);
     return true;
   }
-  if (former.files === "Kept" && !(await keepFiles(io, client, former))) return false;
+  if (former.files === "Kept" && !(await keepFiles(context, former))) return false;
   const annotations = { ...metadata.annotations };
   // The operation that held the volume has ended with it. A conflict still needs the user's choice.
   if (volumeHolderOf(former.volume)?.kind !== "conflict") delete annotations[localVolumeAnnotations.moving];
@@ -75,7 +76,7 @@ export async function returnVolume(io: Io, client: Client, former: FormerClaim, 
 }
 
 /** The node decides between this and freeing the files. The leader removes the marks of the former copies later. */
-async function keepFiles(io: Io, client: Client, { location, record }: FormerClaim): Promise<boolean> {
+async function keepFiles({ client, world }: UndeleteContext, { location, record }: FormerClaim): Promise<boolean> {
   const { nodeName, directory: name } = parseLocation(location!);
   const read = async () => {
     const inventory = await undefinedIfNotFound(client.get(localVolumeInventories, { name: nodeName }));
@@ -85,16 +86,20 @@ async function keepFiles(io: Io, client: Client, { location, record }: FormerCla
   // A kubelet of an earlier release has neither marks nor the route.
   if (before?.deletedAt === undefined) return before !== undefined || !isLocalVolumeUsed(record!.spec.volume);
   try {
-    await callKubelet({ world: io, client }, nodeName, kubeletRoutes.labelVolume, { name, deletedAt: "" });
+    await callKubelet({ world, client }, nodeName, kubeletRoutes.labelVolume, { name, deletedAt: "" });
     return true;
   } catch (error) {
     if ((await read()) === undefined) return false;
-    throw new UsageError(`failed to reach the files in ${location}: ${errorMessage(error)}; run this command again`);
+    throw new Error(`failed to reach the files in ${location}: ${errorMessage(error)}; try again`);
   }
 }
 
-export async function awaitBound(io: Io, client: Client, namespace: string, names: readonly string[]): Promise<void> {
-  await awaitResult(io, {
+export async function awaitBound(
+  { client, awaitResult }: UndeleteContext,
+  namespace: string,
+  names: readonly string[],
+): Promise<void> {
+  await awaitResult({
     activity: "binding the claims",
     read: () => client.list(persistentVolumeClaims, { namespace }),
     pendingOf({ items }) {
@@ -105,18 +110,4 @@ export async function awaitBound(io: Io, client: Client, namespace: string, name
     stallMsMax: 60_000,
     advice: `"agent describe pvc -n ${namespace}" shows why.`,
   });
-}
-
-/** Completes the sentence "its files …". */
-export function describeFiles({ files, location = "", record }: FormerClaim): string {
-  const { nodeName } = parseLocation(location);
-  const freed = record?.status?.freed?.find(({ directory }) => directory === location);
-  return {
-    Kept: "are kept",
-    NodeDown: `are on the node ${nodeName}, which is not ready`,
-    AwaitsStandby: `are lost on the node ${nodeName}, and their standby cannot take over yet`,
-    NodeRemoved: `were on the node ${nodeName}, which has left the cluster`,
-    Gone: `are no longer on the node ${nodeName}${freed ? ` (since ${formatMinute(freed.time)})` : ""}, which frees deleted files when it needs the room`,
-    Erasing: "have expired or were erased",
-  }[files];
 }

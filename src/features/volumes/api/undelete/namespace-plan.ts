@@ -1,14 +1,17 @@
 /** Matches the saved objects of a deleted namespace with the files that are left. Pure. */
 import { type Draft, isLocalVolume, isLocalVolumeUsed, type KubeObject } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
-import { type PlannedObject, planNamespaceRestore } from "#features/backup/controllers/restore/namespace-plan.ts";
-import type { FormerClaim } from "../../problems/deleted.ts";
+import { type PlannedObject, planNamespaceRestore } from "#features/backup/api/restore/namespace-plan.ts";
+import { type FormerClaim, hasFiles } from "../former-claims.ts";
 import { claimObjectOf } from "./claim.ts";
 
 export interface NamespaceUndeletion {
+  readonly saved: readonly KubeObject[];
   readonly planned: readonly PlannedObject[];
   /** The claims that had data. `former` is undefined if nothing of it is left, or if it is back already. */
   readonly claims: readonly { name: string; volumeName: string; former: FormerClaim | undefined }[];
+  /** Those of the claims whose files are left. */
+  readonly kept: readonly FormerClaim[];
 }
 
 /** `saved` begins with the Namespace. */
@@ -52,7 +55,7 @@ export function planNamespaceUndeletion(
     const former = formerOf(claim);
     return volumeName && (former || volumes.has(volumeName)) ? { name: claim.metadata.name!, volumeName, former } : [];
   });
-  return { planned, claims };
+  return { saved, planned, claims, kept: claims.flatMap(({ former }) => (former && hasFiles(former) ? former : [])) };
 }
 
 const isKind = (wanted: string) => (object: KubeObject) => object.apiVersion === "v1" && object.kind === wanted;

@@ -4,15 +4,15 @@ import {
   type Client,
   type DiscoveredResource,
   discoverResources,
+  ignoreAlreadyExists,
   resourceReferences,
   undefinedIfNotFound,
 } from "#api/client/index.ts";
 import { type Draft, isReason, isWriteRejected, type KubeObject, podTemplateOf } from "#api/index.ts";
 import { restoredByAnnotation } from "#api/kubun/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
-import { createIfAbsent } from "#control/controllers/public.ts";
 import { errorMessage, sleep, type World } from "#lib/base/index.ts";
-import { notRestoredWarning } from "../../api/backups.ts";
+import { notRestoredWarning } from "../backups.ts";
 import type { PlannedObject } from "./namespace-plan.ts";
 
 const quotaWait = { pauseMs: 100, attemptsMax: 300 };
@@ -63,7 +63,9 @@ export async function restoreObjects(
       const read = () => client.get(resource, { name: wanted.metadata.name!, namespace: wanted.metadata.namespace });
       // Read first, because a quota or a webhook may deny the creation of an object that already exists.
       const existing = await undefinedIfNotFound(read());
-      const isCreated = existing === undefined && (await createIfAbsent(client, resource, markedBy(marker, wanted)));
+      const isCreated =
+        existing === undefined &&
+        (await ignoreAlreadyExists(client.create(resource, markedBy(marker, wanted)))) !== undefined;
       const object = existing ?? (await read());
       const isNew = isCreated || object.metadata.annotations?.[restoredByAnnotation] === marker;
       uids.set(saved.metadata.uid!, object.metadata.uid!);
