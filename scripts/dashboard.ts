@@ -1,4 +1,5 @@
 /** Bundles src/dashboard for browsers. scripts/web-assets.ts puts the result into the binary. */
+import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { BuildConfig, BunPlugin } from "bun";
 import { logoUrl } from "#dashboard/model/logo.ts";
@@ -21,18 +22,28 @@ const contentSecurityPolicy = [
 ].join("; ");
 
 export async function buildDashboard(): Promise<WebAssets> {
-  // Bundle the worker separately. As a chunk of the page, it would add many src/api modules to the initial download.
-  const worker = await bundle("dashboard/browser/object/placement-worker.ts");
-  const compose = await bundle("features/applications/ui/engine.ts");
+  // As chunks of the page, these would add many src/api modules to the initial download. They share the kinds.
+  const apart = await bundleForBrowser(
+    [
+      "dashboard/browser/object/placement-worker.ts",
+      "features/applications/ui/engine.ts",
+      "features/backup/ui/backup-engine.ts",
+      "features/volumes/ui/undelete/undelete-engine.ts",
+    ].map((path) => resolve(sources, path)),
+    { plugins: [treeShakingPlugin], splitting: true },
+  );
+  const [worker, compose, backup, undelete] = apart.entries;
   const define = {
-    PLACEMENT_WORKER: JSON.stringify(assets + worker.entry),
-    COMPOSE_ENGINE: JSON.stringify(assets + compose.entry),
+    PLACEMENT_WORKER: JSON.stringify(assets + worker),
+    COMPOSE_ENGINE: JSON.stringify(assets + compose),
+    BACKUP_ENGINE: JSON.stringify(assets + backup),
+    UNDELETE_ENGINE: JSON.stringify(assets + undelete),
   };
   const [page, styles] = await Promise.all([
     bundle("../cmd/dashboard/main.tsx", { splitting: true, define }),
     bundle("dashboard/browser/styles/index.css"),
   ]);
-  const files = [worker, compose, page, styles].flatMap((each) =>
+  const files = [apart, page, styles].flatMap((each) =>
     [...each.files].map(([name, text]) => [`assets/${name}`, text] as const),
   );
   return {
@@ -50,7 +61,7 @@ async function bundle(entry: string, options: Partial<BuildConfig> = {}) {
 
 /**
  * Other layers' index files export all kinds, and modules that need a server. None has import side effects, so the
- * bundler may drop the unused ones.
+ * bundler may drop the unused ones. `x.browser.ts` replaces `x.ts`.
  */
 export const treeShakingPlugin: BunPlugin = {
   name: "only what is used",
@@ -61,7 +72,9 @@ export const treeShakingPlugin: BunPlugin = {
     );
     build.onResolve({ filter: /^\..*\.ts$/ }, ({ importer, path }) => {
       const target = resolve(dirname(importer), path);
-      return target.startsWith(`${sources}/dashboard/`) ? undefined : { path: target, sideEffects: false };
+      if (target.startsWith(`${sources}/dashboard/`)) return undefined;
+      const forBrowsers = target.replace(/\.ts$/, ".browser.ts");
+      return { path: existsSync(forBrowsers) ? forBrowsers : target, sideEffects: false };
     });
   },
 };

@@ -114,6 +114,7 @@ export const tierRules: readonly Row[] = [
   ["test/e2e/h2spec", "full", "binary", "h2spec"],
   ["test/peers/slow-link", "full", "binary", "go", "python", "registry", "skopeo", "iproute2"],
   ["test/e2e/dashboard/{applications,monitoring}", "full", "shared", "chromium"],
+  ["test/e2e/dashboard/backups", "full", "binary", "chromium", "fast restic"],
   ["test/e2e/{dashboard/*,dev}", "full", "binary", "chromium"],
   ["test/e2e/clients", "full", "binary", "client-go", "python"],
   ["test/e2e/devices", "full", "binary", "device-driver"],

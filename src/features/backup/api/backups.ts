@@ -15,6 +15,8 @@ export type {
 
 /** The backup location that stores each node's repository on other nodes. */
 export const peerNodesBackupTarget = "nodes";
+export const defaultScheduleName = "default";
+export const nightlySchedule = "0 3 * * *";
 /** Name of the repository that only servers write to. It is not a valid node name, so it cannot collide with one. */
 export const clusterRepository = "_cluster";
 export const backupSecretNamespace = "kube-system";

@@ -1,11 +1,11 @@
 /** Writes BackupSchedules, for the CLI and the dashboard. */
-import type { Client } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound } from "#api/client/index.ts";
 import { nextScheduleTimeMs, parseSchedule } from "#api/index.ts";
 import { suspendedByRestoreAnnotation } from "./backups.ts";
-import { type Backup, backups, type BackupSchedule, backupSchedules } from "./kinds/backup.ts";
+import { type Backup, backups, type BackupSchedule, backupSchedules, type BackupTarget } from "./kinds/backup.ts";
 
-export const defaultScheduleName = "default";
-export const nightly = "0 3 * * *";
+export const findSchedule = (client: Client, name: string): Promise<BackupSchedule | undefined> =>
+  undefinedIfNotFound(client.get(backupSchedules, { name }));
 
 /** Keeps the settings of `before` that `spec` omits. The controller backs up at once only for a new schedule. */
 export function saveSchedule(
@@ -19,10 +19,7 @@ export function saveSchedule(
   return client.patch(backupSchedules, { name }, { metadata, spec }, { type: "merge" });
 }
 
-export const startScheduledBackup = (
-  client: Client,
-  { metadata: { name }, spec: { target } }: BackupSchedule,
-): Promise<Backup> =>
+export const startScheduledBackup = (client: Client, name: string, target: BackupTarget): Promise<Backup> =>
   client.create(backups, { metadata: { generateName: `${name}-` }, spec: { target, scheduleName: name } });
 
 export function isValidSchedule(cron: string, nowMs: number): boolean {

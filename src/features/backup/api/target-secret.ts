@@ -2,6 +2,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { type Client, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
+import type { Random } from "#lib/base/index.ts";
 import { trimPassword } from "../restic/index.ts";
 import { backupSecretNamespace as namespace, finishedBackups } from "./backups.ts";
 import { previousPasswords } from "./generations.ts";
@@ -10,7 +11,7 @@ import type { ParsedTarget } from "./target-url.ts";
 
 const { secrets } = resourceReferences;
 
-type RandomSource = Pick<Crypto, "getRandomValues">;
+type RandomSource = Pick<Random, "bytes">;
 
 export interface TargetHistory {
   /** Newest first. */
@@ -119,5 +120,4 @@ const secretNameOf = (location: string): string =>
 export const isTargetSecretName = (name: string): boolean => /^backup-[0-9a-f]{10}$/.test(name);
 
 /** Not in base64. */
-export const newPassword = (random: RandomSource): string =>
-  random.getRandomValues(new Uint8Array(16)).toHex().match(/.{4}/g)!.join("-");
+export const newPassword = (random: RandomSource): string => random.bytes(16).toHex().match(/.{4}/g)!.join("-");

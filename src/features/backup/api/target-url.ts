@@ -25,7 +25,7 @@ export function parseTargetUrl(
   if (!resticBackends.includes(scheme) || /^s3:\/\/[^./:]+(\/|$)/.test(text)) return "Scheme";
   const [userInfo = "", user, password = ""] =
     (scheme === "rest" && /(?<=:\/\/)([^:/@]+)(?::([^/]*))?@/.exec(text)) || [];
-  const credentials = user
+  const credentials: ParsedTarget["credentials"] = user
     ? { RESTIC_REST_USERNAME: decodeURIComponent(user), RESTIC_REST_PASSWORD: decodeURIComponent(password) }
     : {};
   return { type: "remote", url: text.replace(userInfo, "").replace(/\/+$/, ""), credentials };

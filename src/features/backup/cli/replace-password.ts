@@ -1,6 +1,7 @@
 /** The backups' part of `agent rotate-credentials`. */
 import { type Client, listIfServed, resourceReferences } from "#api/client/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
+import { systemRandom } from "#lib/base/io.ts";
 import { backupSecretNamespace as namespace } from "../api/backups.ts";
 import {
   generationOfPassword,
@@ -36,7 +37,7 @@ export async function replaceBackupPassword(client: Client, generation: string):
   if (secrets.length === 0) return undefined;
   const password =
     secrets.map(({ data }) => data!["password"]!).find((each) => generationOfPassword(each) === generation) ??
-    passwordForGeneration(generation, newPassword(crypto));
+    passwordForGeneration(generation, newPassword(systemRandom));
   for (const secret of secrets.filter(({ data }) => data!["password"] !== password))
     await client.update(resourceReferences.secrets, { ...secret, data: withNewPassword(secret.data!, password) });
   return atob(password);

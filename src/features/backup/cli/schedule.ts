@@ -1,12 +1,12 @@
-import { type Client, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
 import { openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, parseIntegerFlag, type Plan, UsageError } from "#cli/index.ts";
-import { finishedBackups } from "../api/backups.ts";
+import { defaultScheduleName, finishedBackups, nightlySchedule } from "../api/backups.ts";
 import { backupRules } from "../api/kinds/backup-rule.ts";
-import { backups, type BackupSchedule, backupSchedules } from "../api/kinds/backup.ts";
+import { backups, type BackupSchedule } from "../api/kinds/backup.ts";
 import { restores } from "../api/kinds/restore.ts";
 import { expiredBackups, retentionExceptionsOf } from "../api/retention.ts";
-import { defaultScheduleName, isValidSchedule, nightly, saveSchedule, startScheduledBackup } from "../api/schedules.ts";
+import { findSchedule, isValidSchedule, saveSchedule, startScheduledBackup } from "../api/schedules.ts";
 import { formatSchedules } from "./backups.ts";
 import { prepareBackupTarget, targetFlags } from "./target.ts";
 
@@ -37,9 +37,9 @@ export const backupScheduleCommand = syntax.plans(planSchedule);
 
 /** Changes only the settings given as flags. Without `--suspend`, a suspended schedule resumes. */
 async function planSchedule(io: Io, cron: string | undefined, options: Options): Promise<Plan> {
-  if (!isValidSchedule(cron ?? nightly, Date.now())) {
+  if (!isValidSchedule(cron ?? nightlySchedule, Date.now())) {
     throw new UsageError(
-      `${JSON.stringify(cron)} is not a valid schedule; use a form such as "${nightly}", "@hourly" or "@every 15m"`,
+      `${JSON.stringify(cron)} is not a valid schedule; use a form such as "${nightlySchedule}", "@hourly" or "@every 15m"`,
     );
   }
   const { name, keepLast: last, keepDaily: daily, keepWeekly: weekly, keepMonthly: monthly, suspend = false } = options;
@@ -51,9 +51,9 @@ async function planSchedule(io: Io, cron: string | undefined, options: Options):
     ]),
   );
   const { client } = await openSession(io, options);
-  const before = await undefinedIfNotFound(client.get(backupSchedules, { name }));
+  const before = await findSchedule(client, name);
   const { target, saveSecret } = await prepareBackupTarget(io, client, options, before?.spec.target);
-  const spec = { schedule: cron ?? before?.spec.schedule ?? nightly, keep, suspend, target };
+  const spec = { schedule: cron ?? before?.spec.schedule ?? nightlySchedule, keep, suspend, target };
   return {
     interaction: "quiet",
     async describe() {
@@ -69,7 +69,7 @@ async function planSchedule(io: Io, cron: string | undefined, options: Options):
       await saveSecret();
       const schedule = await saveSchedule(client, name, spec, before);
       const hasMoved = before !== undefined && before.spec.target.location !== target.location;
-      if (hasMoved && !suspend) await startScheduledBackup(client, schedule);
+      if (hasMoved && !suspend) await startScheduledBackup(client, name, target);
       const text = `backupschedule/${name} ${before ? "configured" : "created"}\n${formatSchedules([schedule])}`;
       print({ text, data: schedule });
       if ((!before || hasMoved) && !suspend)

@@ -16,7 +16,7 @@ import {
 } from "#features/backup/api/index.ts";
 import { backendEnvFor, trimPassword } from "#features/backup/restic/index.ts";
 import { decodeText, parseDuration, withoutByteOrderMark } from "#lib/base/index.ts";
-import { readUserBytes } from "#lib/base/io.ts";
+import { readUserBytes, systemRandom } from "#lib/base/io.ts";
 import { planTargetSecret, readTargetHistory } from "../api/target-secret.ts";
 import { type ParsedTarget, parseTargetUrl, type TargetUrlFault } from "../api/target-url.ts";
 
@@ -132,7 +132,7 @@ export async function prepareBackupTarget(
   }
 
   const passwords = readResticPasswords(options);
-  const secret = await planTargetSecret(client, history, { location, credentials, passwords, random: crypto });
+  const secret = await planTargetSecret(client, history, { location, credentials, passwords, random: systemRandom });
   if (secret.refusal) {
     throw new UsageError(
       {

@@ -4,6 +4,7 @@ import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import { mentionsDamage } from "./damage.ts";
 import { type FailureReason, ResticError } from "./types.ts";
 
+export const resticMissing = "restic is not installed";
 export const resticInstallHint =
   'Install it on every node, for example with "apt install restic" or "dnf install restic"';
 

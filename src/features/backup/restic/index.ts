@@ -1,4 +1,4 @@
-export { resticErrorOf, resticInstallHint } from "./failures.ts";
+export { resticErrorOf, resticInstallHint, resticMissing } from "./failures.ts";
 export { resticBackends, backendEnvFor, trimPassword } from "./invocation.ts";
 export * from "./types.ts";
 export { failureReasonSchema, resticBackupSummarySchema } from "./output.ts";

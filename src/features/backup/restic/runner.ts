@@ -20,7 +20,7 @@ import {
   unreadablePathsIn,
   unreadPacksIn,
 } from "./damage.ts";
-import { exitReasons, resticErrorOf, resticInstallHint, resticFailureReason } from "./failures.ts";
+import { exitReasons, resticErrorOf, resticInstallHint, resticFailureReason, resticMissing } from "./failures.ts";
 import { resticInvocationOf } from "./invocation.ts";
 import { type NodeProxy, type NodeRoute, openNodeProxy } from "./node-proxy.ts";
 import { masterKeySchema, resticSnapshotSchema } from "./output.ts";
@@ -458,7 +458,7 @@ class ResticRepository implements OpenRepository {
   #spawn(run: Run, dir: string, proxy: NodeProxy | undefined) {
     const { args, directory, newPassword } = run;
     const binary = findRestic();
-    if (binary === undefined) throw new ResticError("NotInstalled", `restic is not installed. ${resticInstallHint}`);
+    if (binary === undefined) throw new ResticError("NotInstalled", `${resticMissing}. ${resticInstallHint}`);
     const { agentCommand } = this.#options;
     const { url, repositoryHost } = this.#repository;
     const named = proxy && { url: url.replace(/\/\/[^/]+/, `//${repositoryHost!.nodeName}`) };

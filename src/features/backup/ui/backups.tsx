@@ -6,17 +6,18 @@ import {
   Button,
   Card,
   type Column,
-  CopyableCommand,
   Notice,
   ObjectLink,
   Page,
   StatusBadge,
   Table,
 } from "#dashboard/browser/components/index.ts";
-import { isViewingHistory, request, t, useList } from "#dashboard/browser/state/index.ts";
+import { hrefOf, isViewingHistory, request, t, useList } from "#dashboard/browser/state/index.ts";
 import type { StatusTone } from "#dashboard/model/index.ts";
 import { formatBinaryBytes } from "#lib/base/index.ts";
 import {
+  finishedBackups,
+  hasBackupSucceeded,
   isBackupFinished,
   isVerificationPending,
   backupSequenceOf,
@@ -27,6 +28,7 @@ import {
 import type { Backup, BackupSchedule } from "../api/kinds/backup.ts";
 import type { DamagedRepository } from "../api/kinds/damaged-repository.ts";
 import { backupProblemSources } from "../problems/state.ts";
+import { BackupOutcome } from "./outcome.tsx";
 
 const tones = {
   Waiting: "idle",
@@ -46,8 +48,25 @@ export function Backups() {
   const damaged = useList<DamagedRepository>(backupProblemSources.damagedRepositories.path);
   const scheduleColumns = useMemo(columnsOfSchedules, []);
   const backupColumns = useMemo(columnsOfBackups, []);
+  const [newest] = finishedBackups(backups.items);
+  const needsSetup = schedules.isComplete && !schedules.items.some(({ status }) => status?.lastSuccessfulTime);
+  const actions = !isViewingHistory.value && (
+    <>
+      {backups.items.some(({ status }) => status?.volumes?.length) && (
+        <Button icon="rollback" href={hrefOf({ page: "feature", name: "volumes" })}>
+          {t.restoreFromBackup}
+        </Button>
+      )}
+      {needsSetup && (
+        <Button look="primary" icon="create" href={hrefOf({ page: "feature", name: "backups", path: ["setup"] })}>
+          {t.setUpBackups}
+        </Button>
+      )}
+    </>
+  );
   return (
-    <Page title={t.backups}>
+    <Page title={t.backups} actions={actions}>
+      {newest && !hasBackupSucceeded(newest) && <BackupOutcome backup={newest} />}
       {damaged.items.map(({ metadata, spec }) => (
         <Notice key={metadata.uid} tone="bad">
           {(spec.error ? t.repositoryDamaged : t.repositoryLostData)(spec.name, spec.location)}
@@ -60,11 +79,7 @@ export function Backups() {
           rows={schedules.items}
           keyOf={({ metadata }) => metadata.uid}
           state={schedules}
-          empty={
-            <>
-              {t.noBackups} <CopyableCommand text="agent backup schedule" />
-            </>
-          }
+          empty={t.noBackups}
           actionsOf={(schedule) =>
             !isViewingHistory.value && (
               <Button look="quiet" icon="storage" label={t.backUpNow} onClick={() => askToBackUp(schedule)} />
@@ -128,16 +143,20 @@ const columnsOfBackups = (): readonly Column<Backup>[] => [
   nameColumn("Backup"),
   {
     title: t.status,
-    width: 170,
+    width: 140,
     isEssential: true,
     value: backupStateOf,
-    cell: (backup) => (
-      <StatusBadge tone={tones[backupStateOf(backup)]}>{t.backupStates[backupStateOf(backup)]}</StatusBadge>
-    ),
+    cell: (backup) =>
+      isVerificationPending(backup) && !backup.spec.discard ? (
+        <StatusBadge tone="busy">{t.verifying}</StatusBadge>
+      ) : (
+        <StatusBadge tone={tones[backupStateOf(backup)]}>{t.backupStates[backupStateOf(backup)]}</StatusBadge>
+      ),
   },
   {
     title: t.age,
-    width: 90,
+    width: 80,
+    isEssential: true,
     isDescending: true,
     value: backupSequenceOf,
     cell: (backup) => <Age time={backupTimeOf(backup)} />,

@@ -8,5 +8,6 @@ export const backupPages: readonly FeaturePage[] = [
     title: () => t.backups,
     icon: "history",
     Content: lazy(async () => (await import("./backups.tsx")).Backups),
+    Item: lazy(async () => (await import("./setup.tsx")).BackupSetupPage),
   },
 ];

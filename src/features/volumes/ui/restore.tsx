@@ -5,6 +5,7 @@ import { coreProblemSources } from "#api/problems/index.ts";
 import type { PersistentVolume } from "#api/types/core.v1.ts";
 import {
   Button,
+  DescriptionList,
   ErrorNotice,
   formatDateTime,
   FormField,
@@ -71,6 +72,9 @@ function RestoreForm({ namespace, name }: { readonly namespace: string; readonly
   const backup = candidates.find(({ metadata }) => metadata.name === chosen) ?? latest?.backup ?? candidates[0];
   if (!volume || !backup) return <Notice tone="idle">{t.nothingToRestore}</Notice>;
 
+  // A newer backup must not replace the one that the user is looking at.
+  if (chosen !== backup.metadata.name) setChosen(backup.metadata.name);
+
   const node = localVolumeNodeOf(volume);
   const isLost = !nodes.items.some((each) => each.metadata.name === node && isNodeReady(each));
   const { replaced, wanted, unsaved, barePod } = planVolumeRestore({
@@ -92,7 +96,7 @@ function RestoreForm({ namespace, name }: { readonly namespace: string; readonly
   };
   return (
     <form class="card form narrow" onSubmit={submit}>
-      <FormField label={t.backupToRestore} hint={backup.metadata.name}>
+      <FormField label={t.backupToRestore} hint={`${backup.metadata.name} · ${backup.spec.target.location}`}>
         {(ids) => (
           <select
             {...ids}
@@ -105,10 +109,13 @@ function RestoreForm({ namespace, name }: { readonly namespace: string; readonly
           </select>
         )}
       </FormField>
+      <DescriptionList
+        items={[[t.volumeToOverwrite, replaced.map((each) => <p>{`${claimNameOf(each)} · ${each.metadata.name}`}</p>)]]}
+      />
       <p>{t.restoreEffect(replaced.map(claimNameOf).join(", "))}</p>
       {isBackupDamaged(backup) && <Notice tone="busy">{t.restoreDamaged}</Notice>}
-      {/* If the node returns meanwhile, the key clears the checkbox. */}
-      <label class="risk" key={isLost}>
+      {/* If the node returns, or the backup or a volume changes, the key clears the checkbox. */}
+      <label class="risk" key={[isLost, ...[backup, ...replaced].map(({ metadata }) => metadata.uid)].join()}>
         <input type="checkbox" required />
         {isLost ? t.restoreNodeIsOff(node) : t.restoreNodeIsUp(node)}
       </label>

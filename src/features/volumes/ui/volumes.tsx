@@ -9,19 +9,19 @@ import {
   showConfirmation,
   Button,
   type Column,
-  formatDateTime,
   ObjectLink,
   Page,
   StatusBadge,
   Table,
 } from "#dashboard/browser/components/index.ts";
-import { isViewingHistory, request, t, useList } from "#dashboard/browser/state/index.ts";
+import { hrefOf, isViewingHistory, request, t, useList } from "#dashboard/browser/state/index.ts";
 import { quantityToNumber, type StatusTone } from "#dashboard/model/index.ts";
 import { type BackupRule, excludeFromBackupLabel, newBackupRule } from "#features/backup/api/index.ts";
 import { backupProblemSources } from "#features/backup/problems/index.ts";
 import { replicationProblemSources } from "#features/replication/problems/index.ts";
 import { formatBinaryBytes } from "#lib/base/index.ts";
 import { type VolumeListRow, volumeListRows, type VolumeState } from "../problems/overview.ts";
+import { RecentlyDeleted, useDeletionRows } from "./recently-deleted.tsx";
 import { Standby } from "./standby.tsx";
 
 const sources = { ...coreProblemSources, ...backupProblemSources, ...replicationProblemSources };
@@ -61,14 +61,15 @@ const tones: Readonly<Record<VolumeListRow["state"], StatusTone>> = {
 export function Volumes() {
   const lists = sourceNames.map((name) => useList(sources[name].path));
   const known = lists.map(({ isComplete, items }) => (isComplete ? items : undefined));
-  const rows = useMemo(
-    () => volumeListRows(Object.fromEntries(sourceNames.map((name, index) => [name, known[index]])) as VolumeState),
+  const cluster = useMemo(
+    () => Object.fromEntries(sourceNames.map((name, index) => [name, known[index]])) as VolumeState,
     known,
   );
+  const rows = useMemo(() => volumeListRows(cluster), [cluster]);
+  const deletions = useDeletionRows(cluster);
   // A cluster may not have the snapshot API, so the page does not wait for the last list.
   const state = lists.slice(0, -1).find(({ isComplete, error }) => !isComplete || error) ?? lists[0]!;
   const hasStandbys = rows.some(({ replication }) => replication);
-  const hasDeleted = rows.some(({ expirationTime }) => expirationTime);
   const columns = useMemo(
     (): readonly Column<VolumeListRow>[] => [
       { title: t.claim, width: 2, isEssential: true, value: ({ claim }) => claim },
@@ -107,58 +108,68 @@ export function Volumes() {
             } satisfies Column<VolumeListRow>,
           ]
         : []),
-      ...(hasDeleted
-        ? [
-            {
-              title: t.keptUntil,
-              width: 190,
-              value: (row) => row.expirationTime,
-              cell: ({ expirationTime: time }) =>
-                time && <span title={t.howToUndelete}>{formatDateTime(Date.parse(time))}</span>,
-            } satisfies Column<VolumeListRow>,
-          ]
-        : []),
       { title: t.directory, width: 3, value: ({ directory }) => directory },
     ],
-    [hasStandbys, hasDeleted],
+    [hasStandbys],
   );
+  const table = (
+    <Table
+      label={t.localVolumes}
+      columns={columns}
+      rows={rows}
+      keyOf={({ node, directory }) => `${node}/${directory}`}
+      state={state}
+      actionsOf={(row) =>
+        !isViewingHistory.value && (
+          <>
+            {isRestorable(row) && (
+              <Button
+                look="quiet"
+                icon="rollback"
+                label={t.restoreFromBackup}
+                href={hrefOf({ page: "feature", name: "volumes", path: row.claim!.split("/") })}
+              />
+            )}
+            {row.state === "Present" && (
+              <Button look="quiet" icon="nodes" label={t.move} onClick={() => askToMove(row)} />
+            )}
+            {row.backup && row.backup !== "Included" && row.state !== "Block" && (
+              <Button
+                look="quiet"
+                icon="check"
+                label={t.includeInBackups}
+                onClick={() => askToDecide(row, "Include")}
+              />
+            )}
+            {row.backup && row.backup !== "Excluded" && (
+              <Button
+                look="quiet"
+                icon="close"
+                label={t.excludeFromBackups}
+                onClick={() => askToDecide(row, "Exclude")}
+              />
+            )}
+          </>
+        )
+      }
+    />
+  );
+  if (deletions.length === 0)
+    return (
+      <Page title={t.localVolumes} isFull>
+        {table}
+      </Page>
+    );
   return (
-    <Page title={t.localVolumes} isFull>
-      <Table
-        label={t.localVolumes}
-        columns={columns}
-        rows={rows}
-        keyOf={({ node, directory }) => `${node}/${directory}`}
-        state={state}
-        actionsOf={(row) =>
-          !isViewingHistory.value && (
-            <>
-              {row.state === "Present" && (
-                <Button look="quiet" icon="nodes" label={t.move} onClick={() => askToMove(row)} />
-              )}
-              {row.backup && row.backup !== "Included" && row.state !== "Block" && (
-                <Button
-                  look="quiet"
-                  icon="check"
-                  label={t.includeInBackups}
-                  onClick={() => askToDecide(row, "Include")}
-                />
-              )}
-              {row.backup && row.backup !== "Excluded" && (
-                <Button
-                  look="quiet"
-                  icon="close"
-                  label={t.excludeFromBackups}
-                  onClick={() => askToDecide(row, "Exclude")}
-                />
-              )}
-            </>
-          )
-        }
-      />
+    <Page title={t.localVolumes}>
+      <div class="card">{table}</div>
+      <RecentlyDeleted rows={deletions} />
     </Page>
   );
 }
+
+const isRestorable = ({ claim, backupTime, state }: VolumeListRow): boolean =>
+  claim !== undefined && backupTime !== undefined && !["HostPath", "Mounted", "Block"].includes(state);
 
 function LastBackup({ backup, backupTime, volume }: VolumeListRow) {
   if (backup === "Excluded" || backup === "Undecided")

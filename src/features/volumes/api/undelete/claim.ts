@@ -1,5 +1,5 @@
 /** Brings back a deleted claim. It acts as its user, and can be repeated. */
-import { resourceReferences } from "#api/client/index.ts";
+import { type Client, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
 import { deletedClaims, type KubeObject } from "#api/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { planNamespaceRestore } from "#features/backup/api/restore/namespace-plan.ts";
@@ -23,10 +23,17 @@ export interface ClaimToUndelete {
 export type ClaimUndeletion =
   | { readonly type: "Back" }
   | { readonly type: "NotKept" }
-  | { readonly type: "OtherNamespace" | "Lost" | "Recreated" | "Ready"; readonly former: FormerClaim };
+  | { readonly type: "OtherNamespace" | "Lost"; readonly former: FormerClaim }
+  | { readonly type: "Recreated" | "Ready"; readonly former: FormerClaim };
+
+export async function readClaimUndeletion(client: Client, wanted: ClaimToUndelete): Promise<ClaimUndeletion> {
+  const { namespace, name } = wanted;
+  const present = await undefinedIfNotFound(client.get(resourceReferences.persistentVolumeClaims, { namespace, name }));
+  return planClaimUndeletion(wanted, present);
+}
 
 /** `present` is the claim that has the name now. */
-export function planClaimUndeletion(
+function planClaimUndeletion(
   { namespace, name, id, deletions }: ClaimToUndelete,
   present: PersistentVolumeClaim | undefined,
 ): ClaimUndeletion {

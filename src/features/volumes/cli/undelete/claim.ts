@@ -1,18 +1,16 @@
 /** `agent undelete pvc`. */
-import { type Client, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
+import type { Client } from "#api/client/index.ts";
 import { agentCommandFor } from "#api/problems/index.ts";
 import { type Io, type Plan, UsageError } from "#cli/index.ts";
 import type { FormerClaim } from "../../api/former-claims.ts";
 import {
   type ClaimToUndelete,
-  planClaimUndeletion,
   postponeClaimExpiration,
+  readClaimUndeletion,
   undeleteClaim,
 } from "../../api/undelete/claim.ts";
 import { planRestore } from "../restore.ts";
 import { describeFiles, formatMinute, shortIdOf, undeleteContextOf } from "./deletions.ts";
-
-const { persistentVolumeClaims } = resourceReferences;
 
 export async function planClaim(
   io: Io,
@@ -23,8 +21,7 @@ export async function planClaim(
   const { namespace, name } = wanted;
   const context = undeleteContextOf(io, client);
   const command = (words: string) => agentCommandFor({ kind: "PersistentVolumeClaim", namespace, name }, words);
-  const present = await undefinedIfNotFound(client.get(persistentVolumeClaims, { namespace, name }));
-  const undeletion = planClaimUndeletion(wanted, present);
+  const undeletion = await readClaimUndeletion(client, wanted);
   if (undeletion.type === "Back") {
     const report = { text: `persistentvolumeclaim/${name} is back already\n`, data: { namespace, claim: name } };
     return { interaction: "quiet", describe: () => report, apply: async (print) => print(report) };
