@@ -52,6 +52,8 @@ export interface ProxyExchangeOptions {
   readonly bodyBytesMax: number;
   /** Returns the endpoint for the next attempt, if any. The endpoint must not be in `refused`. */
   readonly selectEndpoint: (refused: readonly Backend[]) => Backend | undefined;
+  /** Replaces the general message for the client if there is no endpoint. */
+  readonly noEndpointMessage?: string | undefined;
   /** Called before the request is sent to `endpoint`. */
   readonly onAttemptStart: (endpoint: Backend, exchange: ProxyExchange) => void;
   /** Called when connecting to `endpoint` fails. */
@@ -245,7 +247,8 @@ export class ProxyExchange implements BodyEvents {
     const { upstream, server, selectEndpoint, onAttemptStart } = this.#options;
     const endpoint = selectEndpoint(this.#refused);
     if (endpoint === undefined) {
-      return this.#refused.length > 0 ? this.#failUnreachable() : this.#fail(503, "The Service has no endpoints.");
+      const { noEndpointMessage = "The Service has no endpoints." } = this.#options;
+      return this.#refused.length > 0 ? this.#failUnreachable() : this.#fail(503, noEndpointMessage);
     }
     onAttemptStart(endpoint, this);
     const { address, port } = endpoint;

@@ -1,7 +1,7 @@
 /** Tracks the ready endpoints of the Services that routes reference. */
 import type { Informer } from "#api/client/index.ts";
 import { keyOf } from "#api/index.ts";
-import type { Service } from "#api/types/core.v1.ts";
+import type { Service, ServicePort } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { type Backend, endpointsOfPort, findServicePort, serviceKeysOfSlice } from "#node/proxy/index.ts";
 import type { RouteBackend } from "../../api/routing/index.ts";
@@ -16,6 +16,8 @@ export interface Endpoints {
   readonly hasAffinity: boolean;
   /** True if the Service port's `appProtocol` is HTTP/2. */
   readonly isHttp2: boolean;
+  /** Set if the route's reference is wrong, so that there cannot be any endpoints. */
+  readonly fault: string | undefined;
 }
 
 export interface EndpointSources {
@@ -67,14 +69,21 @@ export class ServiceEndpoints {
       service ? endpointsOfPort(service, slices, backend.port, { nodeName, ejectedNodes }) : [];
     const all = without(this.#ejectedNodes);
     const kept = new Set(this.#ejectedNodes.size > 0 ? all.map(({ address }) => address) : []);
+    const port = findServicePort(service, backend.port);
     const endpoints: Endpoints = {
       service: key,
       all,
       ejected: kept.size > 0 ? without(new Set()).filter(({ address }) => !kept.has(address)) : [],
-      isHttp2: http2Protocols.has(findServicePort(service, backend.port)?.appProtocol ?? ""),
+      isHttp2: http2Protocols.has(port?.appProtocol ?? ""),
+      fault: faultOf(service, port),
       hasAffinity: service?.spec?.sessionAffinity === "ClientIP",
     };
     this.#known.set(backend, endpoints);
     return endpoints;
   }
+}
+
+function faultOf(service: Service | undefined, port: ServicePort | undefined): string | undefined {
+  if (service === undefined) return "The Service does not exist.";
+  return port || service.spec?.type === "ExternalName" ? undefined : "The Service has no such port.";
 }

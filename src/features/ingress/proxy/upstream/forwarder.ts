@@ -158,6 +158,7 @@ export class Forwarder {
       sendIdleMs: timeouts?.sendIdleMs,
       bodyBytesMax,
       selectEndpoint: (refused) => this.#selectEndpoint(backend, request, refused),
+      noEndpointMessage: this.#endpoints.of(backend).fault,
       onAttemptStart: (endpoint, started) => {
         if (!endpoint.local) this.#remote.set(started, backend);
         record.endpoint = endpoint;
