@@ -75,8 +75,7 @@ export function* serviceProblems(state: CoreClusterState, context: RuleContext):
     }
     for (const port of selected.length === 0 ? [] : unknownPortNamesOf(service, selected))
       yield { code: "ServicePortUnknown", ...common, part: port, parameters: { port } };
-    // The HTTP proxy reports its own backends.
-    if (!ofIngresses.has(keyOf(service))) yield* closedPortProblems(service, selected, context);
+    yield* closedPortProblems(service, selected, context);
   }
 }
 
