@@ -1,7 +1,7 @@
 /** Runs image functions as the container processes of a simulated runtime. */
 import type { Pod } from "#api/types/core.v1.ts";
 import { type Cancel, errorMessage, getKey, joinHostPort, untilAborted, type World } from "#lib/base/index.ts";
-import type { InMemoryKubeletHost } from "#node/kubelet/index.ts";
+import type { InMemoryKubeletHost, KubeletHost } from "#node/kubelet/index.ts";
 import {
   type ContainerConfig,
   type ContainerScript,
@@ -67,6 +67,15 @@ export class SimulatedContainers {
   listenerAt(address: string, port: number | "any"): Handler | undefined {
     return this.#listeners.get(joinHostPort(address, port))?.values().next().value;
   }
+
+  /** Implements `KubeletHost.listeners`. A stub accepts connections on any port, so its ports are unknown. */
+  readonly listenersOf: NonNullable<KubeletHost["listeners"]> = async (podUid) => {
+    const prefix = `${this.#options.findPod(podUid)?.status?.podIP}:`;
+    const ports = [...this.#listeners.keys()].flatMap((key) =>
+      key.startsWith(prefix) ? key.slice(prefix.length) : [],
+    );
+    return ports.includes("any") ? undefined : ports.map((port) => ({ address: "0.0.0.0", port: Number(port) }));
+  };
 
   /** Wraps the runtime to report container starts and stops to `onMessage`. */
   observed(runtime: Runtime): Runtime {

@@ -212,7 +212,7 @@ export class Machine implements Peer {
       surroundings,
       network: this.#network,
       disk: this.#disk,
-      host: this.#host,
+      host: { ...this.#host, listeners: this.#programs.listenersOf },
       runtime: this.#programs.observed(whileAlive(process, this.#programs.runtime)),
       clientFor: (caller, api = run.api) => this.#clientFor(process, caller, api),
     };
