@@ -28,7 +28,7 @@ const engine: PlaygroundEngine = {
       }),
     );
   },
-  run: async (line, files) => (await started.promise).run(line, files),
+  run: async (...values) => (await started.promise).run(...values),
   act: async (action) => (await started.promise).act(action),
   share: async () => (await started.promise).share(),
   receiveFromScript: (message) => void started.promise.then((session) => session.receiveFromScript(message)),

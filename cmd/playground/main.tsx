@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 import { render } from "preact";
 import { translations } from "#cmd/dashboard/translations.ts";
 import { initLanguage, showToast } from "#dashboard/browser/index.ts";
-import { discardSavedFiles, lastLesson } from "#playground/browser/progress.ts";
+import { lastLesson } from "#playground/browser/progress.ts";
 import { App } from "#playground/browser/views/app.tsx";
 import { LessonSession } from "#playground/browser/lesson-session.ts";
 import { localizedTexts } from "#playground/browser/words.ts";
@@ -34,8 +34,11 @@ function begin(scenario: Scenario): void {
 addEventListener("hashchange", () => begin(scenarioOfAddress()));
 
 function restart(): void {
-  discardSavedFiles(current.value.lesson.id);
-  begin(current.value.scenario);
+  const { workspace, lesson } = current.value;
+  if (!confirm(localizedTexts().restartQuestion)) return;
+  workspace.discard();
+  if (!workspace.isFromLink) history.replaceState(null, "", `#${lesson.id}`);
+  begin(scenarioOfAddress());
 }
 
 const Page = () => <App visit={current.value} dashboardDocument={dashboardDocument} onRestart={restart} />;

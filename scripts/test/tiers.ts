@@ -198,7 +198,7 @@ export const tierRules: readonly Row[] = [
     "shared",
   ],
   ["test/{fuzz/{api,front,inherited/objects},attack/cache-flood,conformance/kinds/lifecycle}", "full", "shared"],
-  ["test/{playground/{basics,lessons,mistakes,session},library/*}", "full", "shared"],
+  ["test/{playground/{basics,diagnosis,goals,lessons,mistakes,session,share},library/*}", "full", "shared"],
   ["test/{scheduler/differential,autoscaler/day,integration/hollow/*}", "full", "shared"],
   ["test/integration/monitoring/log-month", "full", "shared"],
   ["test/integration/controllers/{convergence,node-pools,resource-claims,slow-nodes}", "full", "shared"],

@@ -12,7 +12,7 @@ export const sandboxScript = `onmessage = ({ data, ports: [port] }) => {
   onmessage = null;
   const worker = new Worker(URL.createObjectURL(new Blob([data], { type: "text/javascript" })));
   worker.onmessage = (event) => port.postMessage(event.data);
-  worker.onerror = (event) => (event.preventDefault(), port.postMessage({ method: "log", argument: event.message }));
+  worker.onerror = (event) => (event.preventDefault(), port.postMessage({ method: "fail", argument: { text: event.message, line: event.lineno } }));
   port.onmessage = (event) => event.data.id && worker.postMessage(event.data);
 };`;
 

@@ -135,7 +135,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {
       await second.page.locator('[data-node="node-4"] .pod', { hasText: "collector-" }).waitFor();
       expect(await second.type("cat statefulset.yaml")).toContain("replicas: 2");
       expect(await second.type("kubectl drain node-4 --ignore-daemonsets --keep-volumes")).toContain("drained");
-      await first.button(first.t.restart).click();
+      await first.confirm(first.t.restart);
       await eventually("the lesson begins anew", async () => (await first.page.locator("[data-node]").count()) === 3);
       expect([...first.faults, ...second.faults]).toEqual([]);
     },
@@ -213,7 +213,130 @@ describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {
       await tab.page.goto(`${server.url}#pod`);
       await editorShows("# mine");
       await tab.button(tab.t.restart).click();
+      await tab.page.reload();
+      await editorShows("# mine");
+      await tab.confirm(tab.t.restart);
       await editorShows("kind: Pod");
+      await tab.page.reload();
+      await editorShows("kind: Pod");
+    },
+    timeoutMs,
+  );
+
+  test(
+    "files and progress outlast Share, other lessons, other links and reloads, and no Secret is stored",
+    async () => {
+      await using tab = await open("#pod");
+      const { page, t } = tab;
+      await tab.type("kubectl create secret generic login --from-literal password=swordfish");
+      await tab.button(t.share).click();
+      await page.waitForURL(/#shared=/);
+      const link = new URL(page.url()).hash;
+      await tab.button(t.newFile).click();
+      await page.reload();
+      await tab.edit("pod.yaml", "9.99", "1.27");
+      await tab.submit("pod.yaml");
+      await page.getByText(t.solved).waitFor();
+
+      const links = ["a", "b"].map((name) => scenarioToFragment({ lesson: "pod", files: { [name]: "# swordfish" } })!);
+      for (const each of links) {
+        await page.goto(server.url + each);
+        await tab.button("new-1.yaml").waitFor({ state: "detached" });
+        await tab.button(t.newFile).click();
+      }
+      for (const each of [links[0]!, "#pod"]) {
+        await page.goto(server.url + each);
+        await page.reload();
+        await tab.button("new-1.yaml").waitFor();
+      }
+      expect(await page.locator("option", { hasText: "✓" }).allTextContents()).toEqual(["4. Pod ✓"]);
+      const stored = await page.evaluate("JSON.stringify([localStorage, sessionStorage])");
+      for (const secret of ["swordfish", link, ...links]) expect(stored).not.toContain(secret);
+    },
+    timeoutMs,
+  );
+
+  test(
+    "two tabs keep their own files, and a new tab has the latest edit of each",
+    async () => {
+      await using context = await browser.newContext({ viewport: { width: 1400, height: 900 }, locale: "en" });
+      const openTab = () => PlaygroundTab.open({ newPage: () => context.newPage() }, `${server.url}#probes`);
+      const first = await openTab();
+      const second = await openTab();
+      await first.write("web.yaml", "# first web");
+      await first.write("shop.yaml", "# first shop");
+      await second.write("web.yaml", "# second web");
+      await first.page.reload();
+      expect(await first.type("cat web.yaml")).toBe("# first web");
+      expect(await (await openTab()).type("cat web.yaml shop.yaml")).toBe("# second web# first shop");
+    },
+    timeoutMs,
+  );
+
+  test(
+    "a double click acts once",
+    async () => {
+      await using tab = await open("#pod");
+      for (const name of [tab.t.newFile, tab.t.apply, tab.t.switchOff("node-3")])
+        await tab.button(name).dblclick({ delay: 100 });
+      expect(await tab.type("ls")).toBe("new-1.yaml\npod.yaml\n");
+      expect(await tab.page.locator(".typed").count()).toBe(2);
+      await tab.button(tab.t.switchOn("node-3")).waitFor();
+    },
+    timeoutMs,
+  );
+
+  test(
+    "a script's errors name their line",
+    async () => {
+      const files = {
+        "syntax.js": "\nconst = 1;",
+        "open.js": "if (true) {\n  list('Pod');",
+        "throw.js": "watch('Node', (node) => {\n\n  node.a.b;\n});",
+        "call.js": "\n\n\nawait list('Nothing');",
+      };
+      await using tab = await open(scenarioToFragment({ lesson: "pod", files })!);
+      const errors = ["line 2: SyntaxError", "line 2: SyntaxError", "line 3: TypeError", "line 4: Error: the cluster"];
+      for (const [index, name] of Object.keys(files).entries()) {
+        await tab.submit(name);
+        await tab.page.getByRole("log").getByText(`[${name}] ${errors[index]}`).waitFor({ timeout: 15_000 });
+      }
+    },
+    timeoutMs,
+  );
+
+  test.each([
+    ["en", "light"],
+    ["ko", "dark"],
+  ] as const)(
+    "on a phone, files are renamed and deleted, and inserted text reaches the terminal (%s)",
+    async (locale, colorScheme) => {
+      const phone = { viewport: { width: 390, height: 800 }, isMobile: true, hasTouch: true };
+      await using tab = await open("#volumes", { ...phone, locale, colorScheme });
+      const { page, t } = tab;
+      await tab.button(t.editor).tap();
+      await tab.button(t.newFile).tap();
+      await tab.confirm(t.renameFile, "notes.yaml");
+      await page.getByText(t.nameTaken("notes.yaml")).waitFor();
+      await tab.confirm(t.renameFile, "메모.yaml");
+      await tab.button("notes.yaml").tap();
+      await keepPicture(tab, `${locale}-phone-files`);
+      expect(await page.evaluate("document.documentElement.scrollWidth")).toBe(390);
+      await tab.confirm(t.deleteFile);
+      await page.reload();
+
+      await tab.button(t.terminal).tap();
+      await page.getByLabel(t.command, { exact: true }).tap();
+      await page.keyboard.insertText("echo é 한글; ls");
+      await page.keyboard.press("Enter");
+      await page.getByRole("log").getByText("é 한글\n메모.yaml").waitFor();
+      await tab.button(t.previousCommand).tap();
+      expect(await page.getByLabel(t.command, { exact: true }).inputValue()).toBe("echo é 한글; ls");
+      await tab.type("help");
+      await keepPicture(tab, `${locale}-phone-help`);
+      for (const name of [t.cluster, t.switchOff("node-3"), t.share]) await tab.button(name).tap();
+      await page.getByText(t.omissions.outage("node-3")).waitFor();
+      await keepPicture(tab, `${locale}-phone-share`);
     },
     timeoutMs,
   );

@@ -126,3 +126,48 @@ test("curl prints each event of a watch until it is interrupted", async () => {
   await learner.session.act({ type: "interrupt" });
   expect((await watch).code).toBe(130);
 });
+
+test("a click on a NodePort Service uses a node that is on", async () => {
+  await using learner = await HeadlessLearner.open({ lesson: "leader" });
+  await learner.type("kubectl expose deployment web --port 80 --type NodePort");
+  await until(() => learner.picture.services.length > 0);
+  await learner.pressPower("node-1");
+  await learner.press("skipMinute");
+  expect(await learner.session.act({ type: "visit", url: learner.picture.services[0]!.url! })).toContain("I am web-");
+});
+
+test("a deleted pod does not pass through Error", async () => {
+  await using learner = await HeadlessLearner.open({ lesson: "service" });
+  await learner.press("skipMinute");
+  const watch = learner.run("kubectl get pods -l app=web --watch");
+  await until(() => learner.output.includes("Running"));
+  await learner.deletePod("web-");
+  await until(() => /Error|Completed/.test(learner.output));
+  await learner.session.act({ type: "interrupt" });
+  expect((await watch).text).not.toContain("Error");
+
+  await learner.press("slowMotion");
+  const deleted = learner.deletePod("client-");
+  while (!learner.steps.passed.some(({ message }) => message.verb === "remove")) {
+    await until(() => learner.steps.current !== undefined);
+    expect(describeClusterMessage(learner.steps.current!.message, texts.en)).not.toContain("Error");
+    await learner.session.act({ type: "step" });
+  }
+  await learner.press("slowMotion");
+  await deleted;
+});
+
+test("help describes each command of the terminal, in the learner's language", async () => {
+  await using learner = await HeadlessLearner.open({ lesson: "free-play" });
+  const english = await learner.type("help");
+  expect(english).toMatch(/^agent status +\w.*problems/m);
+  learner.output = "";
+  await learner.session.run("help", {}, "ko");
+  expect(
+    learner.output
+      .trim()
+      .split("\n")
+      .filter((line) => !/[가-힣]/.test(line)),
+  ).toEqual([]);
+  expect(learner.output.split("\n")).toHaveLength(english.split("\n").length);
+});

@@ -189,8 +189,9 @@ export const solutions: Readonly<Record<string, (learner: Learner) => Promise<vo
     await learner.stayAt(1);
     await learner.edit("web.yaml", "replicas: 1", "replicas: 3");
     await run("PUT");
-    await learner.reach(2, true);
+    await learner.stayAt(1);
     expect(await run("GET")).toContain("readyReplicas: 3");
+    await learner.reach(2);
     await run("DELETE");
   },
   async controller(learner) {

@@ -41,7 +41,11 @@ export class PlaygroundTab implements Learner {
   }
 
   /** Opens the playground, and waits until three nodes are ready. */
-  static async open(browser: Browser, url: string, options: BrowserContextOptions & { locale?: Language } = {}) {
+  static async open(
+    browser: Pick<Browser, "newPage">,
+    url: string,
+    options: BrowserContextOptions & { locale?: Language } = {},
+  ) {
     const { origin, hash } = new URL(url);
     const page = await browser.newPage({ viewport: { width: 1400, height: 900 }, locale: "en", ...options });
     page.setDefaultTimeout(90_000);
@@ -64,8 +68,14 @@ export class PlaygroundTab implements Learner {
     return this.page.getByRole("button", { name, exact: true });
   }
 
+  /** Presses a button, and accepts its question. Without this, Playwright dismisses every question. */
+  async confirm(name: string, answer?: string): Promise<void> {
+    const accepted = this.page.waitForEvent("dialog").then((dialog) => dialog.accept(answer));
+    await Promise.all([accepted, this.button(name).click()]);
+  }
+
   async type(line: string): Promise<string> {
-    await this.page.getByLabel(this.t.command).fill(line);
+    await this.page.getByLabel(this.t.command, { exact: true }).fill(line);
     await this.page.keyboard.press("Enter");
     return this.#output(line);
   }

@@ -1,5 +1,6 @@
 /** The `Problem` type and the rule engine, which also runs in browsers. The rules are in `src/features`. */
 export { createProblemCatalog, type ProblemCatalog, type ProblemTexts } from "./catalog.ts";
+export type { ProblemScanOptions } from "./find.ts";
 export type { RootCauseProblem } from "./causes.ts";
 export {
   type ComponentProblem,

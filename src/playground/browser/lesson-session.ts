@@ -1,11 +1,12 @@
 /** The page's side of a session: it owns the worker, and exposes the worker's updates as signals. */
 import { signal } from "@preact/signals";
-import { discover, setDashboardHost, showToast } from "#dashboard/browser/index.ts";
+import { discover, language, setDashboardHost, showToast } from "#dashboard/browser/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import type {
   DiagramAction,
   PlaygroundEngine,
   SessionListener,
+  ShareOmission,
   ClusterDiagram,
   SlowMotionSteps,
 } from "../engine/index.ts";
@@ -13,14 +14,16 @@ import { type Lesson, lessonById } from "../lessons/index.ts";
 import type { EditorFiles, Scenario } from "../scenario.ts";
 import { type TranscriptEntry, appendToTranscript } from "../transcript.ts";
 import { openPortChannel } from "../port-channel.ts";
-import { markSolved, savedFiles, saveFiles, saveLastLesson } from "./progress.ts";
+import { markSolved, saveLastLesson } from "./progress.ts";
 import { openSandbox, type Sandbox } from "./sandbox.ts";
 import { simulatedHost } from "./simulated-host.tsx";
 import { localizedTexts } from "./words.ts";
+import { type FileEdits, Workspace } from "./workspace.ts";
 
 export class LessonSession {
   readonly scenario: Scenario;
   readonly lesson: Lesson;
+  readonly workspace: Workspace;
   readonly picture = signal<ClusterDiagram | undefined>(undefined);
   /** Undefined unless slow motion is on. */
   readonly steps = signal<SlowMotionSteps | undefined>(undefined);
@@ -45,7 +48,8 @@ export class LessonSession {
     this.scenario = scenario;
     this.lesson = lessonById(scenario.lesson);
     saveLastLesson(this.lesson.id);
-    this.files.value = savedFiles(this.lesson.id) ?? scenario.files ?? this.lesson.files ?? {};
+    this.workspace = new Workspace(this.lesson.id);
+    this.files.value = this.workspace.applyTo(scenario.files ?? this.lesson.files ?? {});
     this.#worker = new Worker(workerUrl, { type: "module" });
     this.#worker.addEventListener(
       "error",
@@ -67,7 +71,7 @@ export class LessonSession {
     const number = ++this.#commandCount;
     this.#print(line, "typed");
     this.isBusy.value = true;
-    await this.#engine.call("run", line, this.files.value);
+    await this.#engine.call("run", line, this.files.value, language.value);
     if (number === this.#commandCount) this.isBusy.value = false;
   }
 
@@ -83,16 +87,16 @@ export class LessonSession {
     this.actionCount.value--;
   }
 
-  writeFile(name: string, text: string): void {
-    this.files.value = { ...this.files.value, [name]: text };
-
+  editFiles(edits: FileEdits): void {
     const wasSaved = this.#isSaved;
-    this.#isSaved = saveFiles(this.lesson.id, this.files.value);
+    this.#isSaved = this.workspace.edit(edits);
+    this.files.value = this.workspace.applyTo(this.files.value);
     if (wasSaved && !this.#isSaved) showToast(localizedTexts().notSaved, "bad");
   }
 
-  async share(): Promise<Scenario> {
-    return { lesson: this.lesson.id, files: this.files.value, ...(await this.#engine.call("share")) };
+  async share(): Promise<{ readonly scenario: Scenario; readonly omissions: readonly ShareOmission[] }> {
+    const { omissions, ...cluster } = await this.#engine.call("share");
+    return { scenario: { lesson: this.lesson.id, files: this.files.value, ...cluster }, omissions };
   }
 
   close(): void {
@@ -115,7 +119,8 @@ export class LessonSession {
       showProgress: (count) => {
         this.metCount.value = count;
         // A shared link can bring the solution with it.
-        if (count > 0 && count === this.lesson.goals.length && !this.scenario.files) markSolved(this.lesson.id);
+        const isOwnWork = !this.workspace.isFromLink || this.#commandCount > 0;
+        if (count > 0 && count === this.lesson.goals.length && isOwnWork) markSolved(this.lesson.id);
       },
       showAnswer: (podUid) => {
         this.answer.value = { podUid };
@@ -124,7 +129,7 @@ export class LessonSession {
         this.failure.value = reason;
       },
       print: (text, stream) => this.#print(text, stream),
-      writeFile: (name, text) => this.writeFile(name, text),
+      writeFile: (name, text) => this.editFiles({ [name]: text }),
       sendToScript: (message) => this.#sandbox?.send(message),
       setScript: (script) => {
         this.#sandbox?.close();

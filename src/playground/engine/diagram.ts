@@ -98,13 +98,19 @@ export function clusterDiagramOf(state: ClusterState): ClusterDiagram {
     }),
     waitingPods: podsAt(undefined),
     owners: ownersOf(state),
-    services: services.filter(isApplication).map((service) => serviceModelOf(service, endpointSlices)),
+    services: services.filter(isApplication).map((service) => serviceModelOf(service, endpointSlices, machines)),
     routes: ingresses.flatMap(ingressRoutesOf).map(({ host, path, service }) => ({
-      url: `http://${host.replace(/^\*$/, machines[0]!.name).replace("*", "www")}${path}`,
+      url: `http://${host.replace(/^\*$/, reachableMachineOf(machines).name).replace("*", "www")}${path}`,
       service,
     })),
   };
 }
+
+const isReachable = ({ isUp, isPartitioned }: ClusterNode): boolean => isUp && !isPartitioned;
+
+/** Falls back to the first machine if none is reachable. */
+export const reachableMachineOf = (machines: readonly ClusterNode[]): ClusterNode =>
+  machines.find(isReachable) ?? machines[0]!;
 
 /** New objects come last, so that existing objects keep their positions. */
 const byAge = (a: KubeObject, b: KubeObject): number => (orderOf(a) < orderOf(b) ? -1 : 1);
@@ -134,9 +140,12 @@ function ownersOf({ machines, pods, deployments, replicaSets }: ClusterState): r
   ];
 }
 
+const terminating: Pick<PodModel, "status" | "tone"> = { status: "Terminating", tone: "busy" };
+
 function podModelOf(pod: Pod): PodModel {
   const { uid = "", namespace = "", name = "" } = pod.metadata;
-  const { status, tone } = podState(pod);
+  // kubectl shows the exit status of a deleted pod's containers for a moment, which looks like a failure.
+  const { status, tone } = pod.metadata.deletionTimestamp ? terminating : podState(pod);
   const color = Array.from(controllerOf(pod)?.name ?? name).reduce((sum, letter) => sum + letter.charCodeAt(0), 0) % 6;
   return { uid, namespace, name, status, tone, color };
 }
@@ -147,12 +156,22 @@ const withoutPower = (pod: PodModel): PodModel => ({ ...pod, status: "Lost", ton
 const isApplication = (service: Service): boolean =>
   service.metadata.namespace !== "kube-system" && keyOf(service) !== "default/kubernetes";
 
-function serviceModelOf({ metadata, spec, status }: Service, slices: readonly EndpointSlice[]): ServiceModel {
+function serviceModelOf(
+  { metadata, spec, status }: Service,
+  slices: readonly EndpointSlice[],
+  machines: readonly ClusterNode[],
+): ServiceModel {
   const { namespace, name = "" } = metadata;
   const [{ port, nodePort } = { port: undefined }] = spec?.ports ?? [];
-  const balancer = status?.loadBalancer?.ingress?.[0]?.ip;
+  const balancer = status?.loadBalancer?.ingress?.find(({ ip }) =>
+    machines.every((machine) => machine.address !== ip || isReachable(machine)),
+  )?.ip;
   const inner = port && spec?.clusterIP?.includes(".") ? `${spec.clusterIP}:${port}` : undefined;
-  const address = balancer ? `${balancer}:${port}` : nodePort ? `node-1:${nodePort}` : inner;
+  const address = balancer
+    ? `${balancer}:${port}`
+    : nodePort
+      ? `${reachableMachineOf(machines).name}:${nodePort}`
+      : inner;
   const all = slices
     .filter((each) => each.metadata.namespace === namespace && each.metadata.labels?.[serviceNameLabel] === name)
     .flatMap((slice) => slice.endpoints ?? []);

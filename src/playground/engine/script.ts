@@ -10,6 +10,8 @@ import { errorMessage, isJsonObject, TokenBucket, type World } from "#lib/base/i
 export interface UserScriptOptions {
   readonly cluster: Cluster;
   readonly world: World;
+  /** The number of lines in the user's file. */
+  readonly lineCount: number;
   readonly print: (line: string) => void;
   readonly send: (message: unknown) => void;
   /** Called when the script must be terminated. */
@@ -51,10 +53,16 @@ export class UserScript {
   }
 
   async #call(id: unknown, method: unknown, argument: unknown): Promise<unknown> {
-    const { cluster, print, send } = this.#options;
+    const { cluster, lineCount, print, send } = this.#options;
     switch (method) {
       case "log":
         return print(String(argument).slice(0, lineLengthMax));
+      case "fail": {
+        const { text, line } = argument as { readonly text: string; readonly line: number | undefined };
+        // The parser notices an unclosed bracket only in the code that follows the user's.
+        const place = line ? `line ${Math.min(line, lineCount)}: ` : "";
+        return print(place + text.replace(/^Uncaught /, "").slice(0, lineLengthMax));
+      }
       case "apply":
         return (await cluster.apply(argument as object))[0];
       case "list":
@@ -82,29 +90,36 @@ export class UserScript {
   }
 }
 
-/** Returns the source for the sandbox worker. The user's code comes last, with the five API names in scope. */
-export const sandboxSourceOf = (source: string): string => `
+/** Returns the source for the sandbox worker. The user's code has the five API names in scope, and starts on the first line, so that it keeps its line numbers. */
+export const sandboxSourceOf = (
+  source: string,
+): string => `async function main({ watch, list, apply, remove, console }) {${source}
+}
 const waiting = new Map(), handlers = new Map();
 let count = 0, turn = Promise.resolve();
 const call = (method, argument, id = ++count) =>
   new Promise((resolve, reject) => {
     postMessage({ id, method, argument });
-    waiting.set(id, { resolve, reject });
+    waiting.set(id, { resolve, reject, origin: new Error() });
   });
 const textOf = (value) => (typeof value === "object" && !(value instanceof Error) ? JSON.stringify(value) : String(value));
 const log = (...values) => void call("log", values.map(textOf).join(" "));
+const fail = (error) => {
+  const lines = Array.from(String(error?.stack).matchAll(/:(\\d+):\\d+\\)?$/gm), ([, line]) => Number(line));
+  void call("fail", { text: textOf(error), line: lines.find((line) => line <= ${source.split("\n").length}) });
+};
 addEventListener("message", ({ data: { id, object, value, error } }) => {
   if (object) {
-    turn = turn.then(() => handlers.get(id)(object)).catch(log);
+    turn = turn.then(() => handlers.get(id)(object)).catch(fail);
     return;
   }
   if (error === undefined) waiting.get(id).resolve(value);
-  else waiting.get(id).reject(new Error(error));
+  else waiting.get(id).reject(Object.assign(waiting.get(id).origin, { message: error }));
   waiting.delete(id);
 });
 addEventListener("unhandledrejection", (event) => {
   event.preventDefault();
-  log(event.reason);
+  fail(event.reason);
 });
 main({
   watch: (kind, handler) => (handlers.set(++count, handler), call("watch", kind, count)),
@@ -112,7 +127,4 @@ main({
   apply: (object) => call("apply", object),
   remove: (object) => call("remove", object),
   console: { log, info: log, warn: log, error: log },
-}).catch(log);
-async function main({ watch, list, apply, remove, console }) {
-${source}
-}`;
+}).catch(fail);`;

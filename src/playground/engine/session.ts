@@ -1,19 +1,21 @@
 /** One visit to a playground page: its cluster, its terminal and its task progress. */
 import { createInformerSet, type Informer, type InformerSet, resourceReferences } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
+import type { Language } from "#dashboard/model/index.ts";
 import type { Cluster, ClusterOptions, Fetch } from "#lab/library/public.ts";
 import { type Cancel, type Clock, errorMessage, quietWorld, repeat, type World } from "#lib/base/index.ts";
-import { GoalContext, type Lesson, lessonById } from "../lessons/index.ts";
+import { ActionLog, GoalContext, type Lesson, lessonById } from "../lessons/index.ts";
 import { type EditorFiles, playgroundLimits, type Scenario } from "../scenario.ts";
 import { findImage, servedByHeader, type ShellStreams } from "../shell/index.ts";
 import { type ApiClient, PlaygroundApiBridge } from "./playground-api-bridge.ts";
-import { exportUserObjects } from "./user-objects.ts";
+import { listAllObjects, type ShareOmission, type UserObjects, userObjectsOf } from "./user-objects.ts";
 import { type ClusterState, type ClusterDiagram, clusterDiagramOf } from "./diagram.ts";
 import { sandboxSourceOf, UserScript } from "./script.ts";
 import { simulationWarner } from "./simulation-warnings.ts";
 import { SlowMotion, type SlowMotionSteps } from "./slow-motion.ts";
 import { podLimit, pruneEvents } from "./tab-limits.ts";
-import { type ProblemReporter, Terminal } from "./terminal.ts";
+import type { ProblemReporter } from "./status-command.ts";
+import { Terminal } from "./terminal.ts";
 
 /** The updates that a session sends to its page. */
 export interface SessionListener {
@@ -71,6 +73,7 @@ export class PlaygroundSession {
   readonly #timers: Cancel[] = [];
   readonly #goals: Lesson["goals"];
   readonly #terminal = new Terminal();
+  #initialObjects: readonly KubeObject[] = [];
   #metCount = 0;
   #drawnMs = -Infinity;
   #command: AbortController | undefined;
@@ -81,6 +84,7 @@ export class PlaygroundSession {
     const { startCluster, page, scenario } = options;
     const lesson = lessonById(scenario.lesson);
     const { servers = 1 } = lesson;
+    const log = new ActionLog();
     const limitPods = podLimit();
     const warnAbout = simulationWarner((text) => page.print(text, "error"));
     const slowMotion = new SlowMotion(
@@ -93,12 +97,13 @@ export class PlaygroundSession {
       images: findImage,
       onMessage(message) {
         limitPods(message);
+        if (message.from.component === "user") log.addMessage(message, cluster.nodes);
         if (message.pod) warnAbout(message.pod);
         return slowMotion.onMessage(message);
       },
       onLog: ({ node, message }) => node === "" && page.print(`${message}\n`, "error"),
     });
-    const session = new PlaygroundSession(options, cluster, slowMotion);
+    const session = new PlaygroundSession(options, cluster, slowMotion, log);
     await session.#begin(lesson, scenario);
     return session;
   }
@@ -107,6 +112,7 @@ export class PlaygroundSession {
     { reportProblems, realClock, page, scenario }: PlaygroundSessionOptions,
     cluster: Cluster,
     slowMotion: SlowMotion,
+    log: ActionLog,
   ) {
     this.#cluster = cluster;
     this.#page = page;
@@ -114,7 +120,7 @@ export class PlaygroundSession {
     this.#slowMotion = slowMotion;
     this.#goals = lessonById(scenario.lesson).goals;
     this.#world = quietWorld({ ...realClock, now: () => cluster.clock.now().getTime() });
-    this.#evidence = new GoalContext(cluster);
+    this.#evidence = new GoalContext(cluster, log);
     this.#informers = createInformerSet({ client: cluster.client, world: this.#world });
     const follow = <T extends KubeObject>(informer: Informer<T>) => {
       informer.subscribe(this.#redraw);
@@ -141,8 +147,8 @@ export class PlaygroundSession {
   }
 
   /** Interrupts the previous command, runs a terminal line, and returns its exit code. */
-  run(line: string, files: EditorFiles): Promise<number> {
-    return this.#runLine(line, files, {
+  run(line: string, files: EditorFiles, language: Language = "en"): Promise<number> {
+    return this.#runLine(line, files, language, {
       out: (text) => this.#page.print(text, "out"),
       error: (text) => this.#page.print(text, "error"),
     });
@@ -165,8 +171,13 @@ export class PlaygroundSession {
     return new PlaygroundApiBridge(this.#cluster, this.#world, client);
   }
 
-  async share(): Promise<Pick<Scenario, "objects" | "nodeCount">> {
-    return { objects: await exportUserObjects(this.#cluster.client), nodeCount: this.#cluster.nodes.length };
+  async share(): Promise<UserObjects & Pick<Scenario, "nodeCount">> {
+    const { client, nodes } = this.#cluster;
+    const { objects, omissions } = userObjectsOf(await listAllObjects(client), this.#initialObjects);
+    const outages = nodes
+      .filter(({ isUp, isPartitioned }) => !isUp || isPartitioned)
+      .map(({ name }): ShareOmission => ({ type: "outage", name }));
+    return { objects, nodeCount: nodes.length, omissions: [...omissions, ...outages] };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -182,27 +193,36 @@ export class PlaygroundSession {
     await this.#informers.synced();
     this.#draw();
     this.#timers.push(repeat(clock, pictureMs, async () => this.#draw()));
+    this.#initialObjects = await listAllObjects(this.#cluster.client);
     const complain = (text: string) => this.#page.print(text, "error");
     // One rejected object does not stop the rest of a link's objects.
     for (const object of objects ?? [])
       await this.#cluster.apply(object).catch((error: unknown) => complain(`${errorMessage(error)}\n`));
     // Use kubectl, because a later `kubectl apply` removes only fields that an earlier `kubectl apply` set.
     if (setup && !objects)
-      await this.#runLine("kubectl apply -f setup", { setup }, { out: () => undefined, error: complain });
+      await this.#runLine("kubectl apply -f setup", { setup }, "en", { out: () => undefined, error: complain });
     await this.#checkGoals();
     // Without a control plane, Events can neither be pruned nor accumulate.
     this.#timers.push(repeat(clock, pruneMs, () => pruneEvents(this.#cluster.client).catch(() => undefined)));
     this.#timers.push(repeat(clock, checkMs, this.#checkGoals));
   }
 
-  #runLine(line: string, files: EditorFiles, { out, error }: Omit<ShellStreams, "input">): Promise<number> {
+  #runLine(
+    line: string,
+    files: EditorFiles,
+    language: Language,
+    { out, error }: Omit<ShellStreams, "input">,
+  ): Promise<number> {
     this.#command?.abort();
     const { signal } = (this.#command = new AbortController());
     return this.#terminal.run(line, {
       reportProblems: this.#reportProblems,
       cluster: this.#cluster,
       clock: this.#world.clock,
+      isSlowMotion: this.#slowMotion.isOn,
+      language,
       visit: this.#visitFromOutside,
+      onProxied: ({ method, url }) => this.#evidence.history.add({ verb: method, target: new URL(url).pathname }),
       streams: {
         input: "",
         out: (text) => signal.aborted || out(text),
@@ -255,9 +275,11 @@ export class PlaygroundSession {
         return this.#checkGoals();
       case "slowMotion":
         return this.#slowMotion.switch(action.isOn);
-      case "step":
-        if (this.#slowMotion.release()?.verb === "start") this.#evidence.hasWatchedStart = true;
+      case "step": {
+        const message = this.#slowMotion.release();
+        if (message?.verb === "start") this.#evidence.history.addMessage(message, cluster.nodes);
         return undefined;
+      }
       case "stopScript":
         return this.#stopScript();
       case "interrupt":
@@ -293,6 +315,7 @@ export class PlaygroundSession {
     const script: UserScript = new UserScript({
       cluster: this.#cluster,
       world: this.#world,
+      lineCount: source.split("\n").length,
       print: (line) => page.print(`[${name}] ${line}\n`, "out"),
       send: (message) => this.#script === script && page.sendToScript(message),
       stop: () => this.#stopScript(),

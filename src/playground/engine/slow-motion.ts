@@ -42,6 +42,10 @@ export class SlowMotion {
     this.#show = show;
   }
 
+  get isOn(): boolean {
+    return this.#isOn;
+  }
+
   get isHolding(): boolean {
     return this.#held.size > 0;
   }

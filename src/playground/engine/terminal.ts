@@ -1,6 +1,7 @@
 /** The terminal simulates a computer outside the cluster, with kubectl, curl and the editor's files. */
 import { kubernetesTag } from "#api/index.ts";
 import { type Io, PathNotFoundError, runKubectl, UsageError } from "#cli/portable/index.ts";
+import type { Language } from "#dashboard/model/index.ts";
 import type { Cluster, Fetch } from "#lab/library/public.ts";
 import { type Clock, getKey, setKey, sleep, untilAborted } from "#lib/base/index.ts";
 import { type EditorFiles, isFileName, playgroundLimits } from "../scenario.ts";
@@ -11,21 +12,22 @@ import {
   type ShellStreams,
   type ShellHost,
 } from "../shell/index.ts";
+import { texts } from "../texts.ts";
+import { reachableMachineOf } from "./diagram.ts";
 import { openPodShell, type PodShell } from "./pod-shell.ts";
-
-/** Returns the text of each problem that `agent status` shows. */
-export type ProblemReporter = (
-  client: Cluster["client"],
-  request: { readonly namespace: string | undefined; readonly signal: AbortSignal },
-  nowMs: number,
-) => Promise<readonly string[]>;
+import { type ProblemReporter, settledProblems } from "./status-command.ts";
 
 export interface TerminalLineOptions {
   readonly reportProblems: ProblemReporter;
   readonly cluster: Cluster;
   /** Reports the cluster's time, but waits in real time. */
   readonly clock: Clock;
+  /** Time cannot be skipped in slow motion. */
+  readonly isSlowMotion: boolean;
+  readonly language: Language;
   readonly visit: Fetch;
+  /** Called for each request through `kubectl proxy` that succeeds. */
+  readonly onProxied: (request: Request) => void;
   readonly streams: ShellStreams;
   readonly signal: AbortSignal;
   readonly files: EditorFiles;
@@ -50,6 +52,7 @@ export class Terminal {
 
   /** Returns the exit code. */
   async run(line: string, options: TerminalLineOptions): Promise<number> {
+    this.#variables["LANG"] = options.language;
     const system = this.#systemOf(options);
     const podShell = this.#podShell;
     if (podShell === undefined) return runShellLine(system, this.#variables, line, options.streams);
@@ -75,7 +78,7 @@ export class Terminal {
         minikube({ args: [command], out }) {
           if (command !== "ip")
             throw new Error('the playground already runs a cluster, and supports only "minikube ip"');
-          out(`${cluster.nodes[0]!.address}\n`);
+          out(`${reachableMachineOf(cluster.nodes).address}\n`);
         },
         node({ args: [name = ""] }) {
           const source = readFile(name);
@@ -101,10 +104,14 @@ export class Terminal {
     };
   }
 
-  async #fetch(url: URL, init: RequestInit | undefined, { cluster, visit }: TerminalLineOptions): Promise<Response> {
+  async #fetch(url: URL, init: RequestInit | undefined, options: TerminalLineOptions): Promise<Response> {
+    const { cluster, visit, onProxied } = options;
     if (!proxyOrigin.test(url.href)) return visit(url, init);
     if (!this.#isProxying) throw new Error('connection refused; run "kubectl proxy" first');
-    return cluster.fetch(new Request(url.href.replace(proxyOrigin, apiServer), init));
+    const request = new Request(url.href.replace(proxyOrigin, apiServer), init);
+    const response = await cluster.fetch(request);
+    if (response.ok) onProxied(request);
+    return response;
   }
 
   async #kubectl(call: ShellInvocation, options: TerminalLineOptions): Promise<number> {
@@ -131,13 +138,16 @@ export class Terminal {
 }
 
 async function showStatus({ args, out }: ShellInvocation, options: TerminalLineOptions): Promise<number> {
-  const { reportProblems, cluster, clock, signal } = options;
+  const { reportProblems, cluster, clock, signal, isSlowMotion } = options;
   const [line, namespace] = /^status(?: (?:-n|--namespace)[ =](\S+))?$/.exec(args.join(" ")) ?? [];
   if (line === undefined) throw new Error('the playground supports only "agent status [-n NAMESPACE]"');
 
-  const report = reportProblems(cluster.client, { namespace, signal }, clock.now());
+  const report = isSlowMotion
+    ? reportProblems(cluster.client, { namespace, signal }, { nowMs: clock.now() })
+    : settledProblems(cluster, reportProblems, { namespace, signal });
   const problems = await untilAborted(report, signal).catch(explain);
   out(problems.join("\n") || "No problems.\n");
+  if (isSlowMotion) out(`${texts[options.language].statusInSlowMotion}\n`);
   return problems.length > 0 ? 1 : 0;
 }
 

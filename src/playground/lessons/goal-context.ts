@@ -3,6 +3,7 @@ import { type ResourceReference, resourceReferences } from "#api/client/index.ts
 import { isConditionTrue, type KubeObject } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { Cluster } from "#lab/library/public.ts";
+import type { ActionLog } from "./action-log.ts";
 
 export interface LessonGoal {
   /** The goal is met if the result is truthy. An error, such as for a missing object, means that it is not met. */
@@ -11,12 +12,12 @@ export interface LessonGoal {
 
 export class GoalContext {
   readonly cluster: Cluster;
-  /** True once the user has seen a kubelet start a container in slow motion. */
-  hasWatchedStart = false;
+  readonly history: ActionLog;
   /** A goal can store names or UIDs here for the next goal. */
   remembered: readonly string[] = [];
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Cluster, history: ActionLog) {
+    this.history = history;
     this.cluster = cluster;
   }
 

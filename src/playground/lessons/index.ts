@@ -21,6 +21,7 @@ import { controllerLesson } from "./pages/19-controller.ts";
 import { realClusterLesson } from "./pages/20-real-cluster.ts";
 import { freePlayLesson } from "./pages/21-free-play.ts";
 
+export { ActionLog } from "./action-log.ts";
 export { GoalContext } from "./goal-context.ts";
 export type { Lesson, LocalizedText } from "./lesson.ts";
 export { parseMarkdownBlocks, parseMarkdownSpans } from "./markup.ts";

@@ -32,6 +32,8 @@ const meterSeconds = 5;
 /** Answers requests until the container stops. */
 async function listen(container: Container, port: number, answer: (request: Request) => Response): Promise<never> {
   let requests = 0;
+  // Servers exit with 0 on SIGTERM.
+  container.onTerminate(() => undefined);
   container.serve(port, (request) => {
     requests++;
     const response = answer(request);

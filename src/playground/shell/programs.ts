@@ -1,6 +1,7 @@
 /** The commands in every simulated shell. They support the few flags that lessons and common manifests use. */
 import { basename, dirname } from "node:path/posix";
 import { getKey, lookupTable, parseDuration } from "#lib/base/index.ts";
+import { help } from "./help.ts";
 import { curl, wget } from "./http-clients.ts";
 import type { ShellHost, ShellInvocation, ShellProgram } from "./system.ts";
 
@@ -11,7 +12,7 @@ export const shellPrograms = lookupTable<ShellProgram>({
   ":": () => 0,
   false: () => 1,
   set: () => 0,
-  help: ({ out, system }) => out(`${Object.keys(system.programs).filter(isWord).sort().join("  ")}\n`),
+  help,
   echo: ({ args, out }) => out(args[0] === "-n" ? args.slice(1).join(" ") : `${args.join(" ")}\n`),
   date: ({ out, system }) => out(`${system.now().toUTCString()}\n`),
   hostname: ({ out, system }) => out(`${system.env["HOSTNAME"]}\n`),
@@ -24,7 +25,7 @@ export const shellPrograms = lookupTable<ShellProgram>({
     out(lines(system.readFile(path) === undefined ? system.listFiles(path) : [path]));
   },
   rm({ args, system }) {
-    if (system.removeFile === undefined) throw new Error("the editor's files cannot be removed");
+    if (system.removeFile === undefined) throw new Error("use the editor's button to delete a file");
     const isForced = args.some((each) => /^-\w*f/.test(each));
     for (const path of operands(args)) {
       if (path.includes("*") || system.listFiles(path).length > 0)
@@ -95,7 +96,6 @@ const operators = new Map<string, (a: bigint, b: bigint) => bigint>([
   ["%", (a, b) => a % b],
 ]);
 
-const isWord = (name: string): boolean => /^\w/.test(name);
 const operands = (args: readonly string[]): string[] => args.filter((each) => !each.startsWith("-"));
 const lines = (all: readonly string[]): string => all.map((line) => `${line}\n`).join("");
 const linesOf = (text: string): string[] => (text === "" ? [] : text.replace(/\n$/, "").split("\n"));

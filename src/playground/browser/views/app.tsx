@@ -49,7 +49,7 @@ export function App({ visit, dashboardDocument, onRestart }: AppProps) {
       [id, `${index + 1}. ${name[language.value]}${solvedLessons.value.has(id) ? " ✓" : ""}`] as const,
   );
   return (
-    <div class="playground" data-view={view}>
+    <div class="playground" data-view={view} onClickCapture={ignoreRepeatedClick}>
       <header>
         <h1>
           <Logo />
@@ -58,7 +58,9 @@ export function App({ visit, dashboardDocument, onRestart }: AppProps) {
         <Select label={t.lesson} value={visit.lesson.id} options={options} onChange={(id) => (location.hash = id)} />
         <p class="simulated">{t.simulated}</p>
         <div class="actions">
-          <Button look="quiet" icon="restart" label={t.restart} onClick={onRestart} />
+          <Button look="quiet" onClick={onRestart}>
+            {t.restart}
+          </Button>
           <Button icon="services" onClick={() => share(visit)}>
             <span class="wide-only">{t.share}</span>
           </Button>
@@ -85,12 +87,26 @@ export function App({ visit, dashboardDocument, onRestart }: AppProps) {
   );
 }
 
+/** The second click of a double click would undo a toggle, or hit whatever has taken the place of the first target. */
+function ignoreRepeatedClick(event: MouseEvent): void {
+  const control = (event.target as Element).closest("button, a, summary");
+  if (event.detail < 2 || control === null || control.closest("[data-repeatable]")) return;
+  event.preventDefault();
+  event.stopPropagation();
+}
+
 async function share(visit: LessonSession): Promise<void> {
   const t = localizedTexts();
   try {
-    const fragment = scenarioToFragment(await visit.share());
+    const { scenario, omissions } = await visit.share();
+    const fragment = scenarioToFragment(scenario);
     if (fragment === undefined) return showToast(t.tooLarge, "bad");
-    history.replaceState(null, "", fragment);
+    visit.workspace.showLink(fragment);
+    const lists = Array.from(
+      Map.groupBy(omissions, ({ type }) => type),
+      ([type, group]) => t.omissions[type](group.map(({ name }) => name).join(", ")),
+    );
+    if (lists.length > 0) showToast(`${t.notShared} ${lists.join("; ")}`, "busy");
   } catch (error) {
     return showToast(errorMessage(error), "bad");
   }

@@ -108,7 +108,7 @@ function Entrances({ visit, picture: { routes, services }, onSelect }: Entrances
   ];
   if (entrances.length === 0) return null;
   return (
-    <ul class="entrances">
+    <ul class="entrances" data-repeatable>
       {entrances.map(({ url, service, name, note, icon }) => (
         <li key={name}>
           <button

@@ -1,10 +1,11 @@
 import { useState } from "preact/hooks";
-import { Button, EmptyState, lazy, loadEditor, saveFile } from "#dashboard/browser/index.ts";
-import { playgroundLimits } from "../../scenario.ts";
+import { Button, EmptyState, lazy, loadEditor, saveFile, showToast } from "#dashboard/browser/index.ts";
+import { isFileName, playgroundLimits } from "../../scenario.ts";
 import type { LessonSession } from "../lesson-session.ts";
 import { localizedTexts } from "../words.ts";
 
 const Editor = lazy(loadEditor);
+const modifierKey = /Mac|iP/.test(navigator.platform) ? "⌘" : "Ctrl";
 
 export function EditorView({
   visit,
@@ -17,7 +18,7 @@ export function EditorView({
   const files = visit.files.value;
   const names = Object.keys(files);
   const [chosen, setChosen] = useState(names[0]);
-  const name = chosen ?? names[0];
+  const name = names.find((each) => each === chosen) ?? names[0];
   const isScript = name?.endsWith(".js");
   const scriptName = visit.scriptName.value;
   const submit = () => onRun(isScript ? `node ${name}` : `kubectl apply -f ${name}`);
@@ -25,8 +26,19 @@ export function EditorView({
     const free = Array.from({ length: playgroundLimits.files }, (_, at) => `new-${at + 1}.yaml`).find(
       (each) => !names.includes(each),
     )!;
-    visit.writeFile(free, "");
+    visit.editFiles({ [free]: "" });
     setChosen(free);
+  };
+  const rename = (from: string): void => {
+    const to = prompt(t.newName(from), from)?.trim() ?? from;
+    if (to === from) return;
+    if (!isFileName(to)) return showToast(t.badName, "bad");
+    if (names.includes(to)) return showToast(t.nameTaken(to), "bad");
+    visit.editFiles({ [from]: null, [to]: files[from]! });
+    setChosen(to);
+  };
+  const remove = (file: string): void => {
+    if (confirm(t.deleteQuestion(file))) visit.editFiles({ [file]: null });
   };
   return (
     <section class={name ? "files" : "files none"} aria-label={t.editor}>
@@ -38,32 +50,39 @@ export function EditorView({
             </button>
           ))}
         </div>
-        {names.length < playgroundLimits.files && (
-          <Button look="quiet" icon="create" label={t.newFile} onClick={addFile} />
-        )}
-        {name && (
-          <Button look="quiet" icon="download" label={t.download} onClick={() => saveFile(name, [files[name]!])} />
-        )}
-        {scriptName && (
-          <Button icon="close" label={t.running(scriptName)} onClick={() => visit.act({ type: "stopScript" })} />
-        )}
-        {name && (
-          <Button look="primary" icon="resume" onClick={submit}>
-            {isScript ? t.run : t.apply}
-          </Button>
-        )}
+        <div class="actions">
+          {names.length < playgroundLimits.files && (
+            <Button look="quiet" icon="create" label={t.newFile} onClick={addFile} />
+          )}
+          {name && (
+            <>
+              <Button look="quiet" icon="yaml" label={t.renameFile} onClick={() => rename(name)} />
+              <Button look="quiet" icon="delete" label={t.deleteFile} onClick={() => remove(name)} />
+              <Button look="quiet" icon="download" label={t.download} onClick={() => saveFile(name, [files[name]!])} />
+            </>
+          )}
+          {scriptName && (
+            <Button icon="close" label={t.running(scriptName)} onClick={() => visit.act({ type: "stopScript" })} />
+          )}
+          {name && (
+            <Button look="primary" icon="resume" onClick={submit}>
+              {isScript ? t.run : t.apply}
+            </Button>
+          )}
+        </div>
       </div>
       {name ? (
         <Editor
           key={name}
           text={files[name]!}
           plainName={isScript ? "JavaScript" : undefined}
-          onChange={(text) => visit.writeFile(name, text)}
+          onChange={(text) => visit.editFiles({ [name]: text })}
           onSubmit={submit}
         />
       ) : (
         <EmptyState>{t.noFiles}</EmptyState>
       )}
+      {name && <p class="muted key-hint">{t.indentHint(modifierKey)}</p>}
     </section>
   );
 }

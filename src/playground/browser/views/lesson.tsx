@@ -9,7 +9,7 @@ interface Runs {
 
 export function LessonView({ visit, onRun }: Runs & { readonly visit: LessonSession }) {
   const t = localizedTexts();
-  const { lesson, scenario } = visit;
+  const { lesson, workspace } = visit;
   const { title, text, goals, hint } = lesson;
   const index = lessons.indexOf(lesson);
   const previous = lessons[index - 1];
@@ -20,7 +20,7 @@ export function LessonView({ visit, onRun }: Runs & { readonly visit: LessonSess
     <section class="lesson" aria-label={t.lesson}>
       <div class="reading" tabIndex={0}>
         <h2>{title[language.value]}</h2>
-        {scenario.files && <Notice tone="busy">{t.sharedNote}</Notice>}
+        {workspace.isFromLink && <Notice tone="busy">{t.sharedNote}</Notice>}
         <Prose text={text[language.value]} onRun={onRun} />
       </div>
       <div class="task">

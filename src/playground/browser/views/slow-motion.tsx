@@ -47,9 +47,11 @@ export function SlowMotionView({
           {current ? describeClusterMessage(current.message, t) : t.noMessage}
         </p>
         <div class="actions">
-          <Button look="primary" icon="next" onClick={step}>
-            {t.step}
-          </Button>
+          <span data-repeatable>
+            <Button look="primary" icon="next" onClick={step}>
+              {t.step}
+            </Button>
+          </span>
           <Button icon="resume" isPressed={isPlaying} onClick={() => setPlaying(!isPlaying)}>
             {t.play}
           </Button>

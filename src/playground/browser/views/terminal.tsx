@@ -17,6 +17,8 @@ export function TerminalView({ visit }: { readonly visit: LessonSession }) {
   const field = useRef<HTMLInputElement>(null);
   /** How far the arrow keys have moved back in the command history. */
   const depth = useRef(0);
+  /** The line that was being typed before that. */
+  const draft = useRef("");
   useLayoutEffect(() => log.current!.scrollTo(0, log.current!.scrollHeight), [transcript]);
   const interrupt = () => visit.act({ type: "interrupt" });
   const submit = (event: Event) => {
@@ -27,14 +29,20 @@ export function TerminalView({ visit }: { readonly visit: LessonSession }) {
     if (line === "clear") visit.transcript.value = [];
     else if (line !== "") void visit.run(line);
   };
+  const recall = (steps: number): void => {
+    const commands = transcript.filter(({ type }) => type === "typed");
+    if (depth.current === 0) draft.current = field.current!.value;
+    depth.current = Math.min(Math.max(depth.current + steps, 0), commands.length);
+    field.current!.value = commands[commands.length - depth.current]?.text ?? draft.current;
+  };
   const onKeyDown = (event: KeyboardEvent) => {
+    // An input method uses the arrow keys to choose a character.
+    if (event.isComposing) return;
     const input = field.current!;
     if (event.key === "c" && event.ctrlKey && input.selectionStart === input.selectionEnd) void interrupt();
     if (event.key !== "ArrowUp" && event.key !== "ArrowDown") return;
     event.preventDefault();
-    const commands = transcript.filter(({ type }) => type === "typed");
-    depth.current = Math.min(Math.max(depth.current + (event.key === "ArrowUp" ? 1 : -1), 0), commands.length);
-    input.value = commands[commands.length - depth.current]?.text ?? "";
+    recall(event.key === "ArrowUp" ? 1 : -1);
   };
   return (
     <section class="console" aria-label={t.terminal} data-busy={visit.isBusy.value}>
@@ -58,6 +66,9 @@ export function TerminalView({ visit }: { readonly visit: LessonSession }) {
           enterkeyhint="send"
           onKeyDown={onKeyDown}
         />
+        <span class="touch-only" data-repeatable>
+          <Button icon="up" label={t.previousCommand} onClick={() => recall(1)} />
+        </span>
         {visit.isBusy.value && <Button onClick={interrupt}>{t.stop}</Button>}
       </form>
     </section>

@@ -40,7 +40,10 @@ $ kubectl apply -f hello.yaml`,
     {
       en: "Switch on “Slow motion”, apply `hello.yaml`, and press “Next” until the pod is running.",
       ko: "“슬로 모션”을 켜고 `hello.yaml`을 적용한 뒤, 파드가 실행될 때까지 “다음”을 누르세요.",
-      isMet: ({ hasWatchedStart }) => hasWatchedStart,
+      async isMet(evidence) {
+        const watched = evidence.history.targetsOf("start");
+        return (await evidence.readyPods("hello")).some(({ metadata }) => watched.includes(`pods/${metadata.name}`));
+      },
     },
     {
       en: "Which part chose the node? Switch off slow motion, and answer with `kubectl label deployment hello chosen-by=PART`. Replace PART with `controller`, `scheduler` or `kubelet`.",

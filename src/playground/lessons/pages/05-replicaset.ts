@@ -37,17 +37,15 @@ $ kubectl get pods --show-labels
     {
       en: "Create the ReplicaSet, so that three pods run.",
       ko: "레플리카셋을 만들어 파드 세 개를 실행하세요.",
-      async isMet(evidence) {
-        evidence.remembered = await managedPods(evidence);
-        return evidence.remembered.length === 3;
-      },
+      isMet: async (evidence) => (await managedPods(evidence)).length === 3,
     },
     {
       en: "Click a pod in the picture to delete it. A new one takes its place.",
       ko: "그림에서 파드 하나를 눌러 삭제하세요. 새 파드가 그 자리를 채웁니다.",
       async isMet(evidence) {
         const names = await managedPods(evidence);
-        return names.length === 3 && names.some((name) => !evidence.remembered.includes(name));
+        const deleted = evidence.history.targetsOf("delete").filter((target) => target.startsWith("pods/web-"));
+        return names.length === 3 && deleted.length > 0 && !names.some((name) => deleted.includes(`pods/${name}`));
       },
     },
     {

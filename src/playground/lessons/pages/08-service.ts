@@ -56,7 +56,9 @@ $ kubectl get services
     {
       en: "Make it a NodePort on port 30080.",
       ko: "30080 포트를 쓰는 NodePort로 바꾸세요.",
-      isMet: (evidence) => evidence.page("http://node-2:30080"),
+      isMet: async (evidence) =>
+        (await evidence.get(resources.services, "web")).spec?.type === "NodePort" &&
+        evidence.page("http://node-2:30080"),
     },
     {
       en: "Make it a LoadBalancer on port 8080.",

@@ -1,3 +1,4 @@
+import type { Pod } from "#api/types/core.v1.ts";
 import type { GoalContext, Lesson } from "../lesson.ts";
 import { deployment, joinYamlDocuments } from "../manifests.ts";
 
@@ -23,14 +24,20 @@ spec:
 `,
 );
 
-const podWithClaim = async (evidence: GoalContext) =>
-  (await evidence.readyPods("notes")).find(({ spec }) => spec?.volumes?.some((each) => each.persistentVolumeClaim));
+function servesFromClaim({ spec }: Pod): boolean {
+  const mount = spec.containers[0]?.volumeMounts?.find(({ mountPath }) =>
+    mountPath.startsWith("/usr/share/nginx/html"),
+  );
+  return spec.volumes?.find(({ name }) => name === mount?.name)?.persistentVolumeClaim !== undefined;
+}
 
-/** Returns the pod's UID if it no longer serves the default nginx page. */
+const podWithClaim = async (evidence: GoalContext) => (await evidence.readyPods("notes")).find(servesFromClaim);
+
+/** Returns the pod's name if it no longer serves the default nginx page. */
 async function podWithNote(evidence: GoalContext): Promise<string | undefined> {
   const pod = await podWithClaim(evidence);
   const hasNote = pod && !(await evidence.page(`http://${pod.status?.podIP}`)).startsWith("Welcome to nginx");
-  return hasNote ? pod.metadata.uid : undefined;
+  return hasNote ? pod.metadata.name : undefined;
 }
 
 export const volumesLesson: Lesson = {
@@ -76,17 +83,20 @@ $ kubectl get persistentvolumeclaims`,
       en: "Write a note into the page.",
       ko: "페이지에 메모를 쓰세요.",
       async isMet(evidence) {
-        const uid = await podWithNote(evidence);
-        evidence.remembered = uid ? [uid] : [];
-        return uid;
+        const name = await podWithNote(evidence);
+        evidence.remembered = evidence.history.targetsOf("delete");
+        return name;
       },
     },
     {
       en: "Delete the pod. The new one still has the note.",
       ko: "파드를 삭제하세요. 새 파드에도 메모가 남아 있습니다.",
       async isMet(evidence) {
-        const uid = await podWithNote(evidence);
-        return uid && !evidence.remembered.includes(uid);
+        const name = await podWithNote(evidence);
+        const deleted = evidence.history
+          .targetsOf("delete")
+          .filter((target) => target.startsWith("pods/notes-") && !evidence.remembered.includes(target));
+        return name && deleted.length > 0 && !deleted.includes(`pods/${name}`);
       },
     },
   ],

@@ -87,7 +87,9 @@ spec:
       en: "Stop the load, and wait until one pod is left.",
       ko: "부하를 멈추고 파드가 하나만 남을 때까지 기다리세요.",
       isMet: async (evidence) =>
-        (await autoscalerOf(evidence)).status?.desiredReplicas === 1 && evidence.hasRolledOut("web", 1),
+        (await evidence.readyPods("load")).length === 0 &&
+        (await autoscalerOf(evidence)).status?.desiredReplicas === 1 &&
+        evidence.hasRolledOut("web", 1),
     },
   ],
   hint: {

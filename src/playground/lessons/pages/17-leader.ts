@@ -40,8 +40,9 @@ $ kubectl scale deployment web --replicas 5
       en: "While it is off, scale `web` to five pods.",
       ko: "리더가 꺼져 있는 동안 `web`을 파드 다섯 개로 늘리세요.",
       isMet: async (evidence) =>
-        evidence.cluster.nodes.some(({ isUp }) => !isUp) &&
-        (await evidence.get(resources.deployments, "web")).spec?.replicas === 5,
+        evidence.history.actions.some(
+          ({ target, offNodes }) => target === "deployments/web" && offNodes?.includes(evidence.remembered[0]!),
+        ) && (await evidence.get(resources.deployments, "web")).spec?.replicas === 5,
     },
     {
       en: "Switch it on again. It catches up as a follower.",

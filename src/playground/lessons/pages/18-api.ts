@@ -17,6 +17,12 @@ async function exists({ cluster }: GoalContext): Promise<boolean> {
   return items.some(({ metadata }) => metadata.name === "web");
 }
 
+/** Reports whether curl has sent these requests for Deployments, in this order. */
+function hasSent({ history }: GoalContext, ...methods: readonly string[]): boolean {
+  const sent = history.actions.filter(({ target }) => /\/deployments(\/web)?\/?$/.test(target));
+  return new RegExp(methods.join(".*")).test(sent.map(({ verb }) => verb).join());
+}
+
 export const apiLesson: Lesson = {
   id: "api",
   title: { en: "Object specs and the API", ko: "오브젝트 명세와 API 호출" },
@@ -61,17 +67,17 @@ ${requests}`,
     {
       en: "Create `web` with POST. The response points to a mistake in the file.",
       ko: "POST로 `web`을 만드세요. 파일의 실수는 응답이 알려 줍니다.",
-      isMet: exists,
+      isMet: (evidence) => hasSent(evidence, "POST") && exists(evidence),
     },
     {
       en: "Set `spec.replicas` to 3 with PUT, and read `status.readyReplicas` with GET.",
       ko: "PUT으로 `spec.replicas`를 3으로 바꾸고, GET으로 `status.readyReplicas`를 읽으세요.",
-      isMet: (evidence) => evidence.hasRolledOut("web", 3),
+      isMet: (evidence) => hasSent(evidence, "PUT", "GET") && evidence.hasRolledOut("web", 3),
     },
     {
       en: "Remove `web` with DELETE.",
       ko: "DELETE로 `web`을 삭제하세요.",
-      isMet: async (evidence) => !(await exists(evidence)),
+      isMet: async (evidence) => hasSent(evidence, "DELETE") && !(await exists(evidence)),
     },
   ],
   hint: {

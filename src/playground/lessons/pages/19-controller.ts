@@ -97,7 +97,12 @@ $ kubectl get websites,deployments
     {
       en: "The Website wants three pods but gets one. Fix the controller, and run it again.",
       ko: "Website는 파드 세 개를 원하는데 하나만 생깁니다. 컨트롤러를 고쳐 다시 실행하세요.",
-      isMet: (evidence) => evidence.hasRolledOut("blog", 3),
+      async isMet(evidence) {
+        const { managedFields } = (await evidence.get(resources.deployments, "blog")).metadata;
+        // `kubectl scale` takes the field away from the script.
+        const ofScript = managedFields?.find(({ manager }) => manager === "kubun");
+        return JSON.stringify(ofScript).includes('"f:replicas"') && evidence.hasRolledOut("blog", 3);
+      },
     },
     {
       en: "The lesson now creates a Website `surprise`. Your controller must handle it, too.",

@@ -14,6 +14,10 @@ $ kubectl drain node-2 --ignore-daemonsets
 $ kubectl --help
 $ help
 
+If something does not work, ask the cluster what is wrong, and what to do:
+
+$ agent status
+
 \`nginx\` serves pages, and \`busybox\` runs simple shell commands. A misspelled name or tag of a popular image fails to pull. If the playground cannot simulate an image, it runs a stub, and the terminal warns you.
 
 “Share” puts your files and objects into a link.`,
@@ -25,6 +29,10 @@ $ kubectl scale deployment shop --replicas 200
 $ kubectl drain node-2 --ignore-daemonsets
 $ kubectl --help
 $ help
+
+뜻대로 동작하지 않으면 무엇이 잘못되었고 어떻게 고치는지 클러스터에 물어보세요.
+
+$ agent status
 
 \`nginx\`는 페이지를 제공하고 \`busybox\`는 간단한 셸 명령을 실행합니다. 널리 쓰는 이미지의 이름이나 태그를 잘못 적으면 이미지를 가져오지 못합니다. 시뮬레이션할 수 없는 이미지는 가짜 프로그램이 대신하고, 터미널에 경고가 나옵니다.
 
