@@ -57,9 +57,10 @@ data:
           tried="$commit $(($(date +%s) / 600))"
           rm -f built
           if ! build; then
-            echo "the build of $commit failed" > failed
+            echo "the build of $commit failed; read this pod's log, and push a fix" > failed
           else
-            (cd source && agent compose up --wait --remove-orphans) && rm -f failed || echo "the release of $commit failed" > failed
+            (cd source && agent compose up --wait --remove-orphans) && rm -f failed ||
+              echo "the release of $commit failed; read this pod's log, and push a fix" > failed
             echo "$commit" > built
           fi
           buildah rmi --all --force > /dev/null

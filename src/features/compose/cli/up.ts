@@ -127,7 +127,7 @@ function describeAddresses({ services }: ConvertedProject, names: readonly strin
   if (hasAcme && !isPrivate) return `\n${lines.join("")}"agent status" reports any host that gets no certificate.\n`;
   const limit = isPrivate
     ? ""
-    : `For that CA to sign for a public domain, ${caDomainsRemedy}.\nTo set up Let's Encrypt, add --acme-email ADDRESS.\n`;
+    : `That CA is not valid for a public domain, but ${caDomainsRemedy}, and then export it again.\nTo set up Let's Encrypt, add --acme-email ADDRESS.\n`;
   return `\n${lines.join("")}Unless you have set up Let's Encrypt or your own certificates, clients must trust: ${formatUserCommand("agent certs ingress-ca")}\n${limit}`;
 }
 

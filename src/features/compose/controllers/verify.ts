@@ -82,8 +82,11 @@ export async function verifyRoutes({ rollout }: RolloutOperation, name: string):
   )
     return;
   const silence = await rollout.awaitRoutes((ingress) => isOwn(ingress as Workload));
-  if (silence !== undefined)
-    throw new ComposeError(`${name}: ${silence}\nIf it listens on another port, set x-kubun.port.`);
+  if (silence === undefined) return;
+  const hint = silence.includes("authentication service")
+    ? '"agent status" shows what is wrong with the login service.'
+    : "If it listens on another port, set x-kubun.port.";
+  throw new ComposeError(`${name}: ${silence}\n${hint}`);
 }
 
 /**

@@ -40,7 +40,7 @@ export const ingressProblemDefinitions = {
   RouteAnnotationRejected: {
     severity: "critical",
     what: "The {kind} returns 503, because kubun cannot enforce its annotation {subject}.",
-    remedy: "Correct the annotation. Remove it only if the route is safe without it.",
+    remedy: "Do what the message says, or correct the annotation. Remove it only if the route is safe without it.",
   },
   RouteReferenceInvalid: {
     severity: "critical",

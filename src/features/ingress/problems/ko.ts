@@ -33,7 +33,7 @@ export const ingressProblemsKorean: Readonly<Record<keyof typeof ingressProblemD
   },
   RouteAnnotationRejected: {
     what: "kubun이 {subject} 어노테이션을 적용할 수 없어서 {kind} 오브젝트가 503으로 응답합니다.",
-    remedy: "어노테이션을 고치세요. 없어도 경로가 안전할 때만 제거하세요.",
+    remedy: "메시지의 안내를 따르거나 어노테이션을 고치세요. 없어도 경로가 안전할 때만 제거하세요.",
   },
   RouteReferenceInvalid: {
     what: "{subject} 오브젝트를 사용할 수 없어서 {kind} 오브젝트가 503으로 응답합니다.",

@@ -6,6 +6,6 @@ export const monitoringProblemDefinitions = {
     severity: "critical",
     what: "{site} answers {percent}% of its requests with a server error (5xx).",
     remedy:
-      'Find the error in the logs. If it began with a release ("agent status --history"), roll that release back. This problem clears within two minutes once requests succeed.',
+      'Find the error in the logs, or with "agent compose logs --failed-requests". If it began with a release ("agent status --history"), roll that release back. This problem clears within three minutes once requests succeed.',
   },
 } satisfies Record<string, ProblemDefinition>;

@@ -168,7 +168,7 @@ export class Forwarder {
       onUnreachable: ({ port }) =>
         failures.note(owner, subject(), {
           predicate: `receives no requests: its pods do not accept connections on port ${port}`,
-          remedy: `Set the Service's targetPort to the application's port, and make the application listen on 0.0.0.0, not 127.0.0.1.`,
+          remedy: `Set the Service's targetPort (in Compose, x-kubun.port) to the application's port, and make the application listen on 0.0.0.0, not 127.0.0.1.`,
           graceMs: unreachableGraceMs,
         }),
       onHandshakeFailure: ({ message }) =>
