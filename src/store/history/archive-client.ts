@@ -8,6 +8,7 @@ import type {
   HistoryRangeRequest,
   HistoryRangeResponse,
   HistoryVersion,
+  VersionsRequest,
   PointInTime,
 } from "#store/mvcc/index.ts";
 import type { ArchivedChange, ResolvedRevision } from "./archive/archive.ts";
@@ -20,7 +21,7 @@ export interface ArchiveClient {
   endListing(moment: TimestampedRevision): Promise<void>;
   resolve(at: PointInTime): Promise<ResolvedRevision>;
   range(request: HistoryRangeRequest): Promise<HistoryRangeResponse>;
-  versions(request: { readonly key: string; readonly limit: number }): Promise<readonly HistoryVersion[]>;
+  versions(request: VersionsRequest): Promise<readonly HistoryVersion[]>;
   maintain(nowMs: number): Promise<boolean>;
   close(): Promise<void>;
 }

@@ -17,6 +17,7 @@ import {
   type HistoryRangeRequest,
   type HistoryRangeResponse,
   type HistoryVersion,
+  type VersionsRequest,
   type PointInTime,
   type Storage,
   type StorageError,
@@ -181,7 +182,7 @@ export class HistoryRecorder implements History {
     return (await this.#current()).range(request);
   }
 
-  async versions(request: { readonly key: string; readonly limit: number }): Promise<readonly HistoryVersion[]> {
+  async versions(request: VersionsRequest): Promise<readonly HistoryVersion[]> {
     return (await this.#current()).versions(request);
   }
 

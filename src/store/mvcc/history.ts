@@ -1,6 +1,13 @@
 /** Reads past states from further back than `Storage` retains. */
 import type { KeyValue } from "./storage.ts";
 
+export interface VersionsRequest {
+  readonly key: string;
+  readonly limit: number;
+  /** Skips the versions after this revision. */
+  readonly until?: number | undefined;
+}
+
 export interface History {
   /** Returns false for keys without a recorded history. */
   keeps(key: string): boolean;
@@ -9,7 +16,7 @@ export interface History {
   /** Like `Storage.range`, at a revision returned by `resolve`. */
   range(request: HistoryRangeRequest): Promise<HistoryRangeResponse>;
   /** Returns the versions of one key, newest first. */
-  versions(request: { readonly key: string; readonly limit: number }): Promise<readonly HistoryVersion[]>;
+  versions(request: VersionsRequest): Promise<readonly HistoryVersion[]>;
 }
 
 export type PointInTime = { readonly revision: number } | { readonly timeMs: number };

@@ -36,6 +36,7 @@ export type {
   HistoryRangeRequest,
   HistoryRangeResponse,
   HistoryVersion,
+  VersionsRequest,
   PointInTime,
 } from "./history.ts";
 export { Store } from "./store.ts";

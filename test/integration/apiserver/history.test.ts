@@ -105,6 +105,9 @@ test("?history lists the versions of one object, newest first", async () => {
   expect(Date.parse(items[0]!.time)).toBeGreaterThanOrEqual(Date.parse(items[2]!.time));
   const short = await api.call("GET", `${defaultConfigMapsPath}/h?history=true&limit=1`);
   expect(short.body.items).toHaveLength(1);
+  const { continue: token } = short.body.metadata;
+  const rest = await api.call("GET", `${defaultConfigMapsPath}/h?history=true&limit=2&continue=${token}`);
+  expect([rest.body.items, rest.body.metadata]).toEqual([items.slice(1), {}]);
 });
 
 test.each([
@@ -156,7 +159,7 @@ test("a tenant cannot read the history of an earlier namespace with the same nam
   const rules = [{ apiGroups: [""], resources: ["configmaps"], verbs: ["get", "list", "history"] }];
   await api.call("POST", rbac.replace("rolebindings", "roles"), { ...namespace, rules });
   const tenant = { headers: { "impersonate-user": "tenant" } };
-  for (const query of ["/c?history=true", "/c?at=AT", "?at=AT"]) {
+  for (const query of ["/c?history=true", "/c?history=true&continue=AT0", "/c?at=AT", "?at=AT"]) {
     const read = async (at: string, as = {}) =>
       (await api.call("GET", `${root}/configmaps${query.replace("AT", at)}`, undefined, as)).text;
     expect(await read(before)).toContain("former");
@@ -192,7 +195,11 @@ describe("a password that was removed", () => {
     const visibleTo = async (user: string, group = "system:authenticated") => {
       const paths = [
         `${path}?history=true`,
-        ...revisions.flatMap((at) => [`${path}?at=${at}`, `${defaultConfigMapsPath}?at=${at}`]),
+        ...revisions.flatMap((at) => [
+          `${path}?history=true&continue=${Number(at) + 1}`,
+          `${path}?at=${at}`,
+          `${defaultConfigMapsPath}?at=${at}`,
+        ]),
       ];
       const headers = { "impersonate-user": user, "impersonate-group": group };
       const answers = await Promise.all(paths.map((each) => api.call("GET", each, undefined, { headers })));

@@ -88,7 +88,14 @@ async function versions(request: ResourceRequest): Promise<Response> {
     throw badRequest(`limit: Invalid value: must be between 1 and ${versionsMax}`);
   }
   const key = objectKey(resourcePrefix(definition), info);
-  const found = await mapHistoryErrors(history.versions({ key, limit }));
+  const token = context.url.searchParams.get("continue") || undefined;
+  if (token !== undefined && !/^\d{1,15}$/.test(token)) throw badRequest("continue: Invalid value");
+  // The token is the last revision of the previous page.
+  const before = async (until: number, count: number) =>
+    (await mapHistoryErrors(history.versions({ key, limit: count + 1, until })))
+      .filter(({ revision }) => revision < until)
+      .slice(0, count);
+  const found = await (token ? before(Number(token), limit) : mapHistoryErrors(history.versions({ key, limit })));
   if (found.length === 0) throw notFound(resourceName(definition), info.name);
   checkReadable(found.map(({ value = new Uint8Array(0) }) => ({ key, value })));
   const items = found.map(({ revision, timeMs, value }) => ({
@@ -96,7 +103,9 @@ async function versions(request: ResourceRequest): Promise<Response> {
     time: formatMicroTime(timeMs),
     ...(value ? { object: servedObjectOf({ versions: parts.versions, definition }, { value, revision }) } : {}),
   }));
-  return jsonResponse(context, { apiVersion: "kubun.dev/v1alpha1", kind: "ObjectHistory", metadata: {}, items });
+  const { revision: last } = found.at(-1)!;
+  const metadata = (await before(last, 1)).length > 0 ? { continue: String(last) } : {};
+  return jsonResponse(context, { apiVersion: "kubun.dev/v1alpha1", kind: "ObjectHistory", metadata, items });
 }
 
 /** Hides the versions that were replaced before the user got access. */
@@ -125,7 +134,7 @@ async function visibleHistory(request: ResourceRequest): Promise<History> {
       const all = await history.versions(ask);
       return all.filter(
         ({ revision, value }, index) =>
-          revision >= first || (value && (index === 0 || all[index - 1]!.revision > first)),
+          revision >= first || (value && (index === 0 ? ask.until === undefined : all[index - 1]!.revision > first)),
       );
     },
   };

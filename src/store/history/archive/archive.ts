@@ -13,6 +13,7 @@ import type {
   HistoryRangeRequest,
   HistoryRangeResponse,
   HistoryVersion,
+  VersionsRequest,
   PointInTime,
 } from "#store/mvcc/index.ts";
 import { compress, decompress } from "./compress.ts";
@@ -242,22 +243,24 @@ export class HistoryArchive {
   }
 
   /** Returns a key's versions, newest first. */
-  versions({ key, limit }: { readonly key: string; readonly limit: number }): readonly HistoryVersion[] {
+  versions({ key, limit, until = Infinity }: VersionsRequest): readonly HistoryVersion[] {
     const newest = this.#find(key);
     if (newest === undefined) return [];
     const older = this.#db
-      .query<OlderRow, [number, number]>("SELECT * FROM older WHERE key = ? ORDER BY revision DESC LIMIT ?")
-      .iterate(newest.id, limit - 1);
+      .query<OlderRow, [number]>("SELECT * FROM older WHERE key = ? ORDER BY revision DESC")
+      .iterate(newest.id);
     const versions: HistoryVersion[] = [];
     let bytes = 0;
+    let later: Uint8Array | undefined;
     const add = ({ revision, isWhole, value: stored }: Pick<OlderRow, "revision" | "isWhole" | "value">): void => {
-      const value = stored === null ? undefined : decompress(stored, isWhole ? undefined : versions.at(-1)?.value);
+      const value = (later = stored === null ? undefined : decompress(stored, isWhole ? undefined : later));
+      if (revision > until) return;
       versions.push({ revision, timeMs: this.#timeOf(revision), value });
       bytes += value?.length ?? 0;
     };
     add({ ...newest, isWhole: 1 });
     for (const row of older) {
-      if (bytes > versionsBytesMax) break;
+      if (versions.length >= limit || bytes > versionsBytesMax) break;
       add(row);
     }
     return versions;
