@@ -12,7 +12,7 @@ import { backupPages } from "#features/backup/ui/index.ts";
 import { ingressPages } from "#features/ingress/ui/index.ts";
 import { ingressViews } from "#features/ingress/ui/views.ts";
 import { userPages } from "#features/users/ui/index.ts";
-import { volumePages } from "#features/volumes/ui/index.ts";
+import { askToUndelete, volumePages } from "#features/volumes/ui/index.ts";
 
 export const composition: DashboardComposition = {
   pages: [...applicationPages, ...ingressPages, ...volumePages, ...backupPages, ...alertPages, ...userPages],
@@ -21,4 +21,6 @@ export const composition: DashboardComposition = {
   ObjectMonitoring,
   RecentProblems,
   deployApplication,
+  askToUndelete,
+  searchLogs: async (...query) => (await import("#features/monitoring/ui/log-pages.ts")).searchLogs(...query),
 };

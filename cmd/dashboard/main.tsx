@@ -5,6 +5,7 @@ import { SignIn } from "#dashboard/browser/pages/sign-in.tsx";
 import { Account } from "#dashboard/browser/shell/account.tsx";
 import { Shell } from "#dashboard/browser/shell/shell.tsx";
 import { setComposition } from "#dashboard/browser/state/composition.ts";
+import { watchConnection } from "#dashboard/browser/state/connection.ts";
 import { setDashboardHost } from "#dashboard/browser/state/host.ts";
 import { startNavigation } from "#dashboard/browser/state/navigation.ts";
 import { language, initLanguage } from "#dashboard/browser/state/preferences.ts";
@@ -21,6 +22,7 @@ function App() {
 setComposition(composition);
 setDashboardHost(nodeHost);
 startNavigation();
+void watchConnection(() => session.peek().type === "signedIn");
 // A top-level await would make the bundler split the first download into many small chunks.
 void Promise.allSettled([initLanguage(translations), startSession()]).then(() =>
   render(<App />, document.getElementById("app")!),

@@ -15,6 +15,16 @@ export interface Patch {
 
 export const specPatch = (spec: object): Patch => ({ type: "merge", body: { spec } });
 
+/** Makes the server refuse the patch unless the object still has this version. */
+export function withPrecondition({ type, body }: Patch, resourceVersion: string | undefined): Patch {
+  if (Array.isArray(body))
+    return { type, body: [...body, { op: "replace", path: "/metadata/resourceVersion", value: resourceVersion }] };
+  return {
+    type,
+    body: { ...(body as object), metadata: { ...(body as Partial<KubeObject>).metadata, resourceVersion } },
+  };
+}
+
 const restartedAt = "kubectl.kubernetes.io/restartedAt";
 
 export function restartPatch(nowMs: number): Patch {

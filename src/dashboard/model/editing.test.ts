@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { parseManifests, toYaml } from "./manifests.ts";
 import { yamlCursorAt, KindSchema, type Schemas, typeMetaAt } from "./schema.ts";
-import { versionChangesOf, restoreRequestBody } from "./versions.ts";
+import { versionChangesOf, restoredManifestOf } from "./versions.ts";
 
 describe("yamlCursorAt", () => {
   test.each([
@@ -108,8 +108,8 @@ describe("object history", () => {
     const old = {
       metadata: { name: "a", uid: "old", labels: { v: "1" }, finalizers: ["gone"], deletionTimestamp: "2026" },
     };
-    expect(restoreRequestBody(old, undefined)).toEqual({ metadata: { name: "a", labels: { v: "1" } } });
-    expect(restoreRequestBody(old, { metadata: { uid: "new", resourceVersion: "9" } }).metadata).toEqual({
+    expect(restoredManifestOf(old, undefined)).toEqual({ metadata: { name: "a", labels: { v: "1" } } });
+    expect(restoredManifestOf(old, { metadata: { uid: "new", resourceVersion: "9" } }).metadata).toEqual({
       name: "a",
       labels: { v: "1" },
       uid: "new",

@@ -19,4 +19,4 @@ export {
 } from "./summaries.ts";
 export { ingressRoutesOf, withoutVirtualIps } from "./topology.ts";
 export { requestsOf, sumCpuAndMemory } from "./usage.ts";
-export { escapeRegExp, logSourceLabels, printableLogText } from "./log-lines.ts";
+export { escapeRegExp, type LogSearchResult, logSourceLabels, printableLogText, sortableTimeOf } from "./log-lines.ts";

@@ -1,5 +1,7 @@
 /** Merges the logs of several containers into one chronological list. */
+import { isConditionTrue } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
+import { sortedBy } from "./filter.ts";
 
 export interface LogSource {
   readonly id: string;
@@ -31,12 +33,50 @@ export function logSources(pods: readonly Pod[], isPrevious: boolean): readonly 
   });
 }
 
+/** Returns the containers that can run a shell. The first is the default container of the healthiest pod. */
+export function shellTargets(pods: readonly Pod[]): readonly LogSource[] {
+  const rankOf = ({ pod: { metadata, spec, status }, container }: LogSource) => {
+    const preferred = metadata.annotations?.["kubectl.kubernetes.io/default-container"];
+    const main = spec.containers.find(({ name }) => name === preferred) ?? spec.containers[0];
+    const flaws = [metadata.deletionTimestamp, container !== main?.name, !isConditionTrue(status?.conditions, "Ready")];
+    return flaws.map((flaw) => (flaw ? 1 : 0)).join("");
+  };
+  return sortedBy(
+    logSources(pods, false).filter(({ isRunning }) => isRunning),
+    rankOf,
+  );
+}
+
 export interface LogLine {
   /** RFC 3339 with nine fractional digits, so that string order equals time order. */
   readonly time: string;
   /** `pod/container`. */
   readonly source: string;
   readonly text: string;
+}
+
+export interface LogSearchResult {
+  /** Oldest first. */
+  readonly lines: readonly LogLine[];
+  /** There are earlier matches, or some logs were not searched. */
+  readonly isCut: boolean;
+  readonly silentNodes: readonly string[];
+}
+
+/** Returns the form of `LogLine.time`. */
+export function sortableTimeOf(time: string): string {
+  const [seconds, fraction = ""] = time.slice(0, -1).split(".");
+  return `${seconds}.${fraction.padEnd(9, "0")}Z`;
+}
+
+/** Adds the found lines that were not streamed. Lines that a program wrote at once have the same time. */
+export function withFoundLines(streamed: readonly LogLine[], found: readonly LogLine[]): readonly LogLine[] {
+  const keyOf = ({ time, source, text }: LogLine) => `${time} ${source} ${text}`;
+  const known = Map.groupBy(streamed, keyOf);
+  return mergeLogLines(
+    found.filter((line) => !known.get(keyOf(line))?.pop()),
+    streamed,
+  );
 }
 
 export const logViewerLinesMax = 20_000;
@@ -85,9 +125,9 @@ export class LogReader {
     this.#rest = texts.pop()!.slice(0, lineLengthMax);
     const lines: LogLine[] = [];
     for (const whole of texts) {
-      const [stamp = "", seconds, fraction = ""] = /^(\d{4}-\d\d-\d\dT[\d:]{8})(?:\.(\d+))?Z ?/.exec(whole) ?? [];
-      if (seconds) this.#lastTime = `${seconds}.${fraction.padEnd(9, "0")}Z`;
-      if (seconds && this.#lastTime <= this.#knownUntil) continue;
+      const [stamp = "", time] = /^(\d{4}-\d\d-\d\dT[\d:]{8}(?:\.\d+)?Z) ?/.exec(whole) ?? [];
+      if (time) this.#lastTime = sortableTimeOf(time);
+      if (time && this.#lastTime <= this.#knownUntil) continue;
       const text = printableLogText(whole.slice(stamp.length));
       lines.push({ time: this.#lastTime, source: this.#source, text });
     }
@@ -107,9 +147,12 @@ export function mergeLogLines(lines: readonly LogLine[], added: readonly LogLine
     .slice(-logViewerLinesMax);
 }
 
+export const wantedWordsOf = (filter: string): readonly string[] =>
+  filter.split(/\s+/).filter((word) => word !== "" && !word.startsWith("!"));
+
 /** Splits `text` so that the parts at odd indexes are filter matches. */
 export function splitByMatches(text: string, filter: string): readonly string[] {
-  const words = filter.split(/\s+/).filter((word) => word !== "" && !word.startsWith("!"));
+  const words = wantedWordsOf(filter);
   if (words.length === 0) return [text];
   return text.split(new RegExp(`(${words.map(escapeRegExp).join("|")})`, "i"));
 }

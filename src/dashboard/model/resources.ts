@@ -1,5 +1,5 @@
 /** The resources that pages reference directly. All others come from discovery. */
-import type { ResourceReference } from "#api/client/index.ts";
+import { objectPath, type ResourceReference } from "#api/client/index.ts";
 import { groupVersion, type KubeObject } from "#api/index.ts";
 import type { ControllerRevision, DaemonSet, Deployment, ReplicaSet, StatefulSet } from "#api/types/apps.v1.ts";
 import type { CronJob, Job } from "#api/types/batch.v1.ts";
@@ -48,4 +48,12 @@ export function resourceOfKind(resources: readonly Resource[], { kind, apiVersio
   if (!apiVersion) return ofKind[0];
   const group = apiVersion.includes("/") ? apiVersion.split("/")[0] : "";
   return ofKind.find((each) => groupVersion(each) === apiVersion) ?? ofKind.find((each) => each.group === group);
+}
+
+export function objectApiPath(
+  resource: Resource,
+  { metadata: { name = "", namespace } }: KubeObject,
+  subresource?: string,
+): string {
+  return objectPath(resource, { name, namespace }, subresource);
 }

@@ -142,7 +142,7 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
   test("Look back does not tell an administrator that a list without history is forbidden", async () => {
     await goTo(page, `?namespace=kube-public&at=${new Date().toISOString().slice(0, 19)}Z`);
     await page.getByText("No problems found.").waitFor();
-    expect(await page.getByText("do not have permission").count()).toBe(0);
+    expect(await page.getByText("checks were skipped").count()).toBe(0);
     await goTo(page, "");
   });
 
@@ -190,6 +190,45 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
     await warning.getByRole("button", { name: "Close" }).click();
   });
 
+  test("a log search finds a line before the last thousand", async () => {
+    const script = "(echo first-needle; seq 1500) > /proc/1/fd/1";
+    await cluster.must(["exec", "-n", "shop", "database-0", "--", "sh", "-c", script]);
+    await goTo(page, "objects/pods/shop/database-0?tab=logs");
+    await person.sees("Earlier lines are not shown.");
+    await page.getByLabel("Search in logs").fill("NEEDLE");
+    await page.getByRole("log").getByText("first-needle").waitFor();
+  });
+
+  test("Restore brings back the version that Look back shows, however many writes followed", async () => {
+    const path = "/api/v1/namespaces/shop/configmaps";
+    const versionOf = (v: string) => ({
+      apiVersion: "v1",
+      kind: "ConfigMap",
+      metadata: { name: "tuned" },
+      data: { v },
+    });
+    const apply = (...items: readonly object[]) =>
+      cluster.must(["apply", "--server-side", "-n", "shop", "-f", "-"], {
+        stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items }),
+      });
+    await apply(versionOf("good"));
+    const { items } = JSON.parse(await cluster.must(["get", "--raw", `${path}/tuned?history=true`]));
+    await apply(...Array.from({ length: 250 }, (_, at) => versionOf(`bad-${at}`)));
+    await cluster.must(["delete", "-n", "shop", "configmap/tuned"]);
+
+    await goTo(page, "objects/configmaps/shop/tuned?tab=history");
+    await page.getByRole("button", { name: "Show earlier versions" }).waitFor();
+    expect(await page.getByText("First known version").count()).toBe(0);
+    await goTo(page, `objects/configmaps/shop/tuned?tab=history&at=${items[0].time}`);
+    await page.locator("[aria-current=true]", { hasText: "First known version" }).waitFor();
+    await person.press("Restore");
+    await page.getByRole("dialog").getByText("v: good").waitFor();
+    await inspect(page, "restore", 800);
+    await person.confirm("Restore");
+    await person.finds("configmap/tuned", ".data.v", "good");
+    await goTo(page, "");
+  });
+
   describe("with the keyboard alone", () => {
     const focused = () => page.locator(":focus");
     const tabTo = async (name: string) => {
@@ -209,6 +248,10 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
       await expectAccessible(page);
       await page.keyboard.press("Enter");
       await person.sees("/ #");
+      await page.keyboard.type("echo caf");
+      await page.keyboard.insertText("e-$((6*7))");
+      await page.keyboard.press("Enter");
+      await person.sees("cafe-42");
       await page.keyboard.press("Shift+Tab");
       expect(await focused().textContent()).toBe("New shell");
     });
@@ -319,17 +362,12 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
       // The watch is a WebSocket, which sends its token as a subprotocol.
       await cluster.must(["scale", "-n", "shop", "deploy/web", "--replicas=1"]);
       await user.sees("Ready 1 / 1");
-      await user.press("Scale");
-      await viewer.page.keyboard.press("Enter");
-      await viewer.page
-        .getByRole("alert")
-        .filter({ hasText: /viewer" cannot patch resource "deployments\/scale"/ })
-        .waitFor();
-      await viewer.page.keyboard.press("Escape");
-      await user.open("Pods", "database-0", "Terminal");
-      await user.sees("You do not have permission to run commands in this pod.");
+      expect(await viewer.page.getByRole("button", { name: "Scale" }).count()).toBe(0);
+      await user.open("Pods", "database-0");
+      await viewer.page.getByRole("link", { name: "Logs" }).waitFor();
+      await viewer.page.getByRole("link", { name: "Terminal" }).waitFor({ state: "detached" });
       await user.open("Overview");
-      await user.sees(/Not checked, because you do not have permission to read them: nodes/);
+      await user.sees("Some checks were skipped");
       expect(viewer.faults).toEqual([]);
     });
 
@@ -357,7 +395,7 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
     await goTo(page, "objects/pods");
     await person.sees("database-0");
     await cluster.crash();
-    await person.sees("The connection was lost");
+    await person.sees(/The connection was lost|The server is not responding/);
     await cluster.start();
     await cluster.must(["run", "-n", "shop", "afterwards", "--image=none"]);
     await person.sees("afterwards");

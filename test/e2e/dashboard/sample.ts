@@ -72,7 +72,7 @@ export async function openBrowserPage(
   });
   page.setDefaultTimeout(45_000);
   const faults: string[] = [];
-  page.on("pageerror", (error) => faults.push(error.stack ?? error.message));
+  page.on("pageerror", (error) => faults.push(error.stack || error.message));
   page.on("console", (message) => message.text().includes("Content Security Policy") && faults.push(message.text()));
   page.on(
     "request",
@@ -82,12 +82,16 @@ export async function openBrowserPage(
   return { page, faults };
 }
 
-/** Shows `/ui/PATH` without loading the page again, as the browser's Back button does. */
+/** Shows `/ui/PATH` without loading the page again, as the browser's Back button does. It discards a draft. */
 export async function goTo(page: Page, path: string): Promise<void> {
-  await page.getByRole("navigation").first().waitFor({ state: "attached" });
-  await page.evaluate(
-    `history.pushState(null, "", ${JSON.stringify(`/ui/${path}`)}); dispatchEvent(new PopStateEvent("popstate"))`,
-  );
+  await page.locator("nav").first().waitFor({ state: "attached" });
+  await page.evaluate(`{
+    const ask = confirm;
+    confirm = () => true;
+    history.pushState(null, "", ${JSON.stringify(`/ui/${path}`)});
+    dispatchEvent(new PopStateEvent("popstate"));
+    confirm = ask;
+  }`);
 }
 
 export const desktop = { width: 1280, height: 800 };

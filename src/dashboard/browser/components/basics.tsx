@@ -1,11 +1,13 @@
 /** Basic components shared by all pages. Their styles are in styles/components.css. */
 import type { ComponentChildren, ComponentType } from "preact";
-import { useEffect, useId, useState } from "preact/hooks";
+import { useEffect, useId, useRef, useState } from "preact/hooks";
 import { parseTime } from "#api/index.ts";
 import { approximateDuration } from "../../model/format.ts";
 import type { StatusTone } from "../../model/summaries.ts";
 import { pageRefForObjectRef, type ObjectLinkTarget } from "../state/discovery.ts";
+import { showToast } from "../state/messages.ts";
 import { replaceRoute, hrefOf, route, viewedTimeMs } from "../state/navigation.ts";
+import { mayDo, type Permission } from "../state/permissions.ts";
 import { describeError, language, t } from "../state/preferences.ts";
 import { Icon, type IconName, statusToneIcons } from "./icon.tsx";
 
@@ -63,13 +65,17 @@ export interface ButtonProps extends ChildrenProps {
   readonly label?: string;
   readonly look?: "primary" | "danger" | "quiet";
   readonly href?: string;
-  /** Without `onClick` and `href`, the button submits its form. */
+  /** Without `onClick` and `href`, the button submits its form. Presses are ignored until a returned promise settles. */
   readonly onClick?: () => unknown;
   readonly isPressed?: boolean;
   readonly isDisabled?: boolean;
+  /** The button is shown only to a user who has this permission. */
+  readonly needs?: Permission | undefined;
 }
 
-export function Button({ icon, label, look, href, onClick, isPressed, isDisabled, children }: ButtonProps) {
+export function Button({ icon, label, look, href, onClick, isPressed, isDisabled, needs, children }: ButtonProps) {
+  const isPending = useRef(false);
+  if (needs && !mayDo(needs)) return null;
   const shared = { class: `button ${look ?? ""} ${children ? "" : "square"}`, "aria-label": label, title: label };
   const content = [icon && <Icon name={icon} />, children];
   if (href !== undefined)
@@ -78,11 +84,21 @@ export function Button({ icon, label, look, href, onClick, isPressed, isDisabled
         {content}
       </a>
     );
+  const press = (event: MouseEvent) => {
+    // The second click of a double click may land on the button that the first one has put there, such as Apply.
+    const isRepeatable = isPressed !== undefined || (event.target as Element).closest("[data-repeatable]");
+    if (isPending.current || (event.detail > 1 && !isRepeatable)) return event.preventDefault();
+    const result = onClick?.();
+    if (!(result instanceof Promise)) return;
+    isPending.current = true;
+    void result.finally(() => (isPending.current = false));
+  };
   return (
     <button
       {...shared}
       type={onClick ? "button" : "submit"}
-      onClick={onClick && (() => onClick())}
+      onClick={press}
+      onKeyDown={(event) => event.repeat && event.key === "Enter" && event.preventDefault()}
       aria-pressed={isPressed}
       disabled={isDisabled}
     >
@@ -226,7 +242,12 @@ export function Select<T extends string | number>({ label, value, options, onCha
       aria-label={label}
       title={label}
       value={value}
-      onChange={({ currentTarget }) => onChange(options[currentTarget.selectedIndex]![0])}
+      onChange={({ currentTarget }) => {
+        const [chosen] = options[currentTarget.selectedIndex]!;
+        // Only the next render shows the choice, because it may be refused.
+        currentTarget.value = String(value);
+        onChange(chosen);
+      }}
     >
       {options.map(([each, text]) => (
         <option key={each} value={each}>
@@ -257,7 +278,11 @@ export function FormField({ label, hint, children }: FieldProps) {
 
 export function CopyableCommand({ text }: { readonly text: string }) {
   const [isCopied, setCopied] = useState(false);
-  const copy = () => navigator.clipboard.writeText(text).then(() => setCopied(true));
+  const copy = () =>
+    navigator.clipboard.writeText(text).then(
+      () => setCopied(true),
+      (error: unknown) => showToast(describeError(error), "bad"),
+    );
   return (
     <span class="command">
       <code>{text}</code>

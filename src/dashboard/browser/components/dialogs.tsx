@@ -4,6 +4,7 @@ import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { dismissToast, toastMessages, showToast } from "../state/messages.ts";
 import { describeError, t } from "../state/preferences.ts";
+import { hasTypedText } from "../state/unsaved.ts";
 import { Button, ErrorNotice, FormField, type ChildrenProps } from "./basics.tsx";
 import { Icon, statusToneIcons } from "./icon.tsx";
 
@@ -22,9 +23,21 @@ export function Modal({ label, look, onClose, children }: ModalProps) {
     element.querySelector("input")?.select();
     return () => element.close();
   }, []);
-  const onPointerDown = ({ target }: Event) => target === dialog.current && onClose();
+  const onMouseDown = ({ target, detail }: MouseEvent) =>
+    target === dialog.current && detail < 2 && !hasTypedText(dialog.current) && onClose();
+  const onKeyDown = (event: KeyboardEvent) => {
+    // Browsers do not let a page refuse every `cancel` event.
+    if (event.key === "Escape" && hasTypedText(dialog.current) && !confirm(t.closePrompt)) event.preventDefault();
+  };
   return (
-    <dialog ref={dialog} class={look} aria-label={label} onCancel={onClose} onPointerDown={onPointerDown}>
+    <dialog
+      ref={dialog}
+      class={look}
+      aria-label={label}
+      onCancel={onClose}
+      onKeyDown={onKeyDown}
+      onMouseDown={onMouseDown}
+    >
       {children}
     </dialog>
   );
@@ -93,13 +106,17 @@ function ConfirmationDialog({ title, text, details, fields = [], verb, isDangero
 /** Runs one async action at a time, and tracks its error. */
 export function useAsyncAction() {
   const [state, setState] = useState<{ readonly isBusy: boolean; readonly error?: unknown }>({ isBusy: false });
+  // The state changes only with the next render, which two events can precede.
+  const isRunning = useRef(false);
+  const end = (error?: unknown) => {
+    isRunning.current = false;
+    setState({ isBusy: false, error });
+  };
   const run = (work: () => Promise<unknown>) => {
-    if (state.isBusy) return;
+    if (isRunning.current) return;
+    isRunning.current = true;
     setState({ isBusy: true });
-    work().then(
-      () => setState({ isBusy: false }),
-      (error: unknown) => setState({ isBusy: false, error }),
-    );
+    work().then(() => end(), end);
   };
   return { ...state, run };
 }
@@ -132,6 +149,11 @@ export function ToastList() {
         <div key={message} class={`toast ${message.tone}`}>
           <Icon name={statusToneIcons[message.tone]} />
           <span>{message.text}</span>
+          {message.undo && (
+            <Button onClick={() => runWithToast(Promise.resolve(message.undo!()).finally(() => dismissToast(message)))}>
+              {t.undo}
+            </Button>
+          )}
           <Button look="quiet" icon="close" label={t.close} onClick={() => dismissToast(message)} />
         </div>
       ))}

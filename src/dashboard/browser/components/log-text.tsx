@@ -16,7 +16,7 @@ const sourceColors = 6;
 export function LogText({ source, label, colorIndex, text, filter }: LogTextProps) {
   return (
     <>
-      <span style={{ color: `var(--series-${colorIndex % sourceColors})` }} title={source}>
+      <span class="log-source" style={{ color: `var(--series-${colorIndex % sourceColors})` }} title={source}>
         {label}{" "}
       </span>
       {splitByMatches(text, filter).map((piece, at) => (at % 2 === 1 ? <mark>{piece}</mark> : piece))}

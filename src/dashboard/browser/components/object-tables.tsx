@@ -120,21 +120,20 @@ export function EventTable({
       {
         title: t.object,
         width: 2.6,
-        isEssential: true,
         value: ({ involvedObject: { kind, name } }) => `${kind}/${name}`,
       },
       {
         title: t.reason,
         width: 170,
-        isEssential: true,
         value: ({ reason }) => reason,
         cell: (event) => <EventReason event={event} />,
       },
-      { title: t.message, width: 5, value: ({ message }) => message },
+      { title: t.message, width: 5, isEssential: true, value: ({ message }) => message },
       { title: t.times, width: 72, isDescending: true, value: timesOf },
       {
         title: t.lastSeen,
         width: 100,
+        isEssential: true,
         isDescending: true,
         value: lastSeenMs,
         cell: (event) => <Age time={lastSeenMs(event)} />,

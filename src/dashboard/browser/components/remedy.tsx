@@ -5,9 +5,9 @@ import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { outOfServicePatch, quickFixFor } from "../../model/remedies.ts";
 import { wellKnownResources } from "../../model/resources.ts";
-import { confirmRolloutUndo } from "../object/rollback.ts";
 import { patch, requestJson } from "../state/api.ts";
 import { hrefOf } from "../state/navigation.ts";
+import { kubunPermission, permissionFor } from "../state/permissions.ts";
 import { t } from "../state/preferences.ts";
 import { Button } from "./basics.tsx";
 import { showConfirmation, runWithToast } from "./dialogs.tsx";
@@ -27,6 +27,7 @@ export function QuickFixButton({ problem: { command = "", object } }: { readonly
       return (
         <Button
           icon="storage"
+          needs={kubunPermission("create", "restores")}
           href={hrefOf({ page: "feature", name: "volumes", path: [remedy.namespace, remedy.claim] })}
         >
           {t.restoreFromBackup}
@@ -35,16 +36,23 @@ export function QuickFixButton({ problem: { command = "", object } }: { readonly
     case "rollBack": {
       const resource = wellKnownResources.deployments;
       const run = async () =>
-        confirmRolloutUndo({ resource, object: await requestJson<Deployment>(objectPath(resource, object)) });
+        (await import("../object/rollback.ts")).confirmRolloutUndo({
+          resource,
+          object: await requestJson<Deployment>(objectPath(resource, object)),
+        });
       return (
-        <Button icon="rollback" onClick={() => runWithToast(run())}>
+        <Button icon="rollback" needs={permissionFor("patch", resource, object)} onClick={() => runWithToast(run())}>
           {t.rollBack}
         </Button>
       );
     }
     case "outOfService":
       return (
-        <Button icon="power" onClick={() => askOutOfService(remedy.node, remedy.isOut)}>
+        <Button
+          icon="power"
+          needs={permissionFor("patch", wellKnownResources.nodes)}
+          onClick={() => askOutOfService(remedy.node, remedy.isOut)}
+        >
           {remedy.isOut ? t.markOutOfService : t.markInService}
         </Button>
       );

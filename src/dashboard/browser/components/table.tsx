@@ -4,7 +4,8 @@ import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { sortedBy, type SortValue } from "../../model/filter.ts";
 import type { ListState } from "../../model/live-list.ts";
 import { t } from "../state/preferences.ts";
-import { EmptyState, ErrorNotice, Loading } from "./basics.tsx";
+import { Button, type ChildrenProps, DescriptionList, EmptyState, ErrorNotice, Loading } from "./basics.tsx";
+import { Modal } from "./dialogs.tsx";
 import { Icon } from "./icon.tsx";
 import { useVirtualScroll } from "./window.ts";
 
@@ -29,7 +30,7 @@ export interface TableProps<T> {
   readonly keyOf: (row: T) => string;
   /** Makes the first cell a link. */
   readonly hrefOf?: (row: T) => string | undefined;
-  /** Returns the buttons for the hovered or focused row. */
+  /** Returns the buttons for the hovered or focused row, which its details show too. */
   readonly actionsOf?: ((row: T) => ComponentChildren) | undefined;
   /** Index of the initial sort column. Defaults to 0. */
   readonly sortBy?: number;
@@ -52,6 +53,8 @@ export function Table<T>({ label, columns, rows, keyOf, hrefOf, actionsOf, sortB
   const { scroller, first, end } = useVirtualScroll(sorted.length, rowHeight);
   const keys = useRowKeys(scroller, sorted.length);
   const active = keys.active >= first && keys.active < end ? keys.active : first;
+  const [openedKey, setOpenedKey] = useState<string | undefined>(undefined);
+  const opened = openedKey === undefined ? undefined : rows.find((row) => keyOf(row) === openedKey);
   const sortOn = (title: string) => setOrder({ title, isReversed: title === sorting?.title && !order.isReversed });
   return (
     <div class="table" ref={scroller} style={widthsOf(columns)} onKeyDown={keys.onKeyDown} onFocusIn={keys.onFocus}>
@@ -78,6 +81,9 @@ export function Table<T>({ label, columns, rows, keyOf, hrefOf, actionsOf, sortB
               )}
             </div>
           ))}
+          <div role="columnheader" class="row-end">
+            <span class="hidden">{t.details}</span>
+          </div>
         </div>
         {sorted.length > 0 && (
           <div role="rowgroup" class="rows" style={{ height: `${sorted.length * rowHeight}px` }}>
@@ -90,6 +96,7 @@ export function Table<T>({ label, columns, rows, keyOf, hrefOf, actionsOf, sortB
                 href={hrefOf?.(row)}
                 index={first + at}
                 isActive={first + at === active}
+                onOpen={() => setOpenedKey(keyOf(row))}
               />
             ))}
           </div>
@@ -103,7 +110,36 @@ export function Table<T>({ label, columns, rows, keyOf, hrefOf, actionsOf, sortB
         ) : (
           <EmptyState>{empty ?? t.nothingHere}</EmptyState>
         ))}
+      {opened && (
+        <RowDetails row={opened} columns={columns} onClose={() => setOpenedKey(undefined)}>
+          {actionsOf?.(opened)}
+        </RowDetails>
+      )}
     </div>
+  );
+}
+
+interface RowDetailsProps<T> extends ChildrenProps {
+  readonly row: T;
+  readonly columns: readonly Column<T>[];
+  readonly onClose: () => void;
+}
+
+/** Shows all columns in full, and the actions with their names, for screens without hover or without room. */
+function RowDetails<T>({ row, columns, onClose, children }: RowDetailsProps<T>) {
+  return (
+    <Modal label={t.details} onClose={onClose}>
+      <div
+        class="row-details"
+        onClick={({ target, detail }) => detail < 2 && (target as Element).closest("a, button") && onClose()}
+      >
+        <DescriptionList items={columns.map(({ title, cell, value }) => [title, (cell ?? value)?.(row)])} />
+        <div class="actions">
+          {children}
+          <Button onClick={onClose}>{t.close}</Button>
+        </div>
+      </div>
+    </Modal>
   );
 }
 
@@ -129,6 +165,7 @@ interface RowProps<T> {
   readonly actionsOf: TableProps<T>["actionsOf"];
   readonly index: number;
   readonly isActive: boolean;
+  readonly onOpen: () => void;
 }
 
 interface RowState {
@@ -147,7 +184,7 @@ class Row<T> extends Component<RowProps<T>, RowState> {
   readonly handlers = {
     // Clicking anywhere in the row follows its link, but text can still be selected.
     onClick: ({ target, currentTarget }: MouseEvent) => {
-      if ((target as Element).closest("a, .row-actions") || !getSelection()?.isCollapsed) return;
+      if ((target as Element).closest("a, button, .row-actions") || !getSelection()?.isCollapsed) return;
       (currentTarget as Element).querySelector<HTMLElement>(".row-link")?.click();
     },
     onPointerEnter: ({ pointerType }: PointerEvent) => this.setState({ isPointed: pointerType === "mouse" }),
@@ -160,7 +197,7 @@ class Row<T> extends Component<RowProps<T>, RowState> {
     },
   };
 
-  override render({ row, columns, href, actionsOf, index, isActive }: RowProps<T>) {
+  override render({ row, columns, href, actionsOf, index, isActive, onOpen }: RowProps<T>) {
     const actions = (this.state.isPointed || this.state.hasFocus) && actionsOf?.(row);
     return (
       <div
@@ -181,14 +218,29 @@ class Row<T> extends Component<RowProps<T>, RowState> {
               ) : (
                 content
               )}
-              {actions && at === columns.length - 1 && <span class="row-actions">{actions}</span>}
             </div>
           );
         })}
+        <div role="cell" class="row-end">
+          {actions && <span class="row-actions">{actions}</span>}
+          <button
+            type="button"
+            class="button quiet square row-more"
+            aria-label={t.details}
+            title={t.details}
+            tabIndex={isActive ? 0 : -1}
+            onClick={onOpen}
+          >
+            <Icon name="more" />
+          </button>
+        </div>
       </div>
     );
   }
 }
+
+/** A row without a visible link is focused on its last button. */
+const rowAnchor = ":is(.row-link, .row-more)";
 
 /** Arrow keys, Page Up, Page Down, Home and End move focus between rows, including rows that are not rendered yet. */
 function useRowKeys(scroller: { readonly current: HTMLElement | null }, count: number) {
@@ -196,7 +248,10 @@ function useRowKeys(scroller: { readonly current: HTMLElement | null }, count: n
   const wanted = useRef<number | undefined>(undefined);
   const focusWanted = () => {
     if (wanted.current === undefined) return;
-    const link = scroller.current!.querySelector<HTMLElement>(`[aria-rowindex="${wanted.current + 2}"] .row-link`);
+    const anchors = scroller.current!.querySelectorAll<HTMLElement>(
+      `[aria-rowindex="${wanted.current + 2}"] ${rowAnchor}`,
+    );
+    const link = [...anchors].find(({ offsetParent }) => offsetParent);
     if (link) wanted.current = undefined;
     link?.focus({ preventScroll: true });
   };
@@ -206,7 +261,7 @@ function useRowKeys(scroller: { readonly current: HTMLElement | null }, count: n
     const element = scroller.current!;
     const page = Math.floor(element.clientHeight / rowHeight) - 1;
     const move = { ArrowDown: 1, ArrowUp: -1, PageDown: page, PageUp: -page, End: count, Home: -count }[event.key];
-    if (move === undefined || !(event.target as Element).matches(".row-link")) return;
+    if (move === undefined || !(event.target as Element).matches(rowAnchor)) return;
     event.preventDefault();
     const index = (wanted.current = Math.max(0, Math.min(count - 1, indexOf(event) + move)));
     const lowest = (index + 2) * rowHeight - element.clientHeight;

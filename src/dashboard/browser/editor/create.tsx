@@ -1,14 +1,15 @@
 /** Creates objects from YAML with server-side apply. Existing objects are updated, and the review shows the diff. */
 import { useEffect, useState } from "preact/hooks";
 import { collectionPath } from "#api/client/index.ts";
-import { groupVersion, isReason, type KubeObject } from "#api/index.ts";
-import type { Resource } from "../../model/resources.ts";
+import { groupVersion, type KubeObject } from "#api/index.ts";
+import { equalJson } from "#lib/base/index.ts";
+import { objectApiPath, type Resource } from "../../model/resources.ts";
 import { Page } from "../components/basics.tsx";
-import { objectApiPath } from "../object/shared.tsx";
-import { create, patch, requestJson, type WriteOptions } from "../state/api.ts";
+import { contentOf, readCurrent } from "../object/writes.ts";
+import { create, patch, type WriteOptions } from "../state/api.ts";
 import { discover, resourceForKind, findResourceByName } from "../state/discovery.ts";
 import { showToast } from "../state/messages.ts";
-import { navigateTo, hrefOf, namespace, pageRefOf, route } from "../state/navigation.ts";
+import { navigateAfterSaving, hrefOf, namespace, pageRefOf, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 import { type ManifestChangePlan, ManifestEditor } from "./manifest-editor.tsx";
 
@@ -45,15 +46,21 @@ async function plan(objects: readonly KubeObject[]): Promise<ManifestChangePlan>
     targets.map((each) => (untried.includes(each) ? each.object : write(each, { isDryRun: true }))),
   );
   const apply = async () => {
+    const newest = await Promise.all(targets.map(read));
+    if (!newest.every((each, at) => equalJson(each && contentOf(each), present[at] && contentOf(present[at]))))
+      throw new Error(t.changedSinceReview);
     const written: KubeObject[] = [];
     for (const target of targets) written.push(await write(target, {}));
     showToast(t.applied(written.length));
-    navigateTo(hrefOf(pageRefOf(targets.at(-1)!.resource, written.at(-1)!.metadata)));
+    navigateAfterSaving(hrefOf(pageRefOf(targets.at(-1)!.resource, written.at(-1)!.metadata)));
   };
   return {
     before: present.filter((each) => each !== undefined),
     after,
     apply,
+    warning: present.some(Boolean)
+      ? t.updatesExisting(present.flatMap((each) => each?.metadata.name ?? []).join(", "))
+      : undefined,
     note: untried.length > 0 ? t.untried(untried.length) : undefined,
   };
 }
@@ -66,13 +73,8 @@ function targetOf(object: KubeObject): Target {
   return { resource, object: { ...object, metadata: { ...object.metadata, namespace: own } } };
 }
 
-async function read({ resource, object }: Target): Promise<KubeObject | undefined> {
-  if (!object.metadata.name) return undefined;
-  return requestJson<KubeObject>(objectApiPath(resource, object)).catch((error: unknown) => {
-    if (isReason(error, "NotFound")) return undefined;
-    throw error;
-  });
-}
+const read = async (target: Target): Promise<KubeObject | undefined> =>
+  target.object.metadata.name ? readCurrent(target) : undefined;
 
 /** Apply requires a name, so an object with `generateName` is created instead. */
 function write({ resource, object }: Target, options: WriteOptions): Promise<KubeObject> {

@@ -1,14 +1,15 @@
 /** The workflow for every YAML change: edit, dry run, review the diff, apply. */
 import type { ComponentChildren } from "preact";
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { KubeObject } from "#api/index.ts";
 import { isJsonObject } from "#lib/base/index.ts";
 import { withoutServerMetadata } from "../../model/changes.ts";
 import { parseManifests, toYaml } from "../../model/manifests.ts";
 import { Button, ErrorNotice, Notice } from "../components/basics.tsx";
 import { useAsyncAction } from "../components/dialogs.tsx";
-import { isViewingHistory, navigationGuard } from "../state/navigation.ts";
+import { isViewingHistory } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
+import { useUnsavedWork } from "../state/unsaved.ts";
 import { DiffView, Editor } from "./editor.tsx";
 
 export interface ManifestChangePlan {
@@ -16,12 +17,14 @@ export interface ManifestChangePlan {
   readonly before: readonly KubeObject[];
   readonly after: readonly KubeObject[];
   readonly note?: string | undefined;
-  readonly apply: () => Promise<void>;
+  readonly warning?: string | undefined;
+  readonly apply: () => Promise<unknown>;
 }
 
 interface WorkbenchProps {
   readonly text: string;
   readonly isChanged: boolean;
+  readonly isReadOnly?: boolean;
   readonly onChange: (text: string) => void;
   readonly plan: (objects: readonly KubeObject[]) => Promise<ManifestChangePlan>;
   /** Additional controls shown while editing. */
@@ -31,26 +34,22 @@ interface WorkbenchProps {
 export const toDiffableYaml = (objects: readonly KubeObject[]): string =>
   objects.map((object) => toYaml(withoutServerMetadata(object, "without status"))).join("---\n");
 
-export function ManifestEditor({ text, isChanged, onChange, plan, children }: WorkbenchProps) {
+export function ManifestEditor({ text, isChanged, onChange, plan, children, ...props }: WorkbenchProps) {
+  const isReadOnly = props.isReadOnly || isViewingHistory.value;
   const [planned, setPlanned] = useState<ManifestChangePlan | undefined>(undefined);
   const { run, isBusy, error } = useAsyncAction();
   const bar = useRef<HTMLDivElement>(null);
-  useEffect(() => {
-    navigationGuard.value = isChanged ? () => confirm(t.discardPrompt) : undefined;
-    return () => {
-      navigationGuard.value = undefined;
-    };
-  }, [isChanged]);
+  useUnsavedWork(isChanged);
   useLayoutEffect(() => {
     if (planned) bar.current!.querySelector<HTMLElement>(".primary")?.focus();
   }, [planned]);
-  const review = () => !isViewingHistory.value && run(async () => setPlanned(await plan(objectsIn(text))));
-  const apply = () => run(() => planned!.apply().then(() => setPlanned(undefined)));
+  const review = () => !isReadOnly && run(async () => setPlanned(await plan(objectsIn(text))));
+  const apply = () => run(() => planned!.apply().finally(() => setPlanned(undefined)));
   const before = toDiffableYaml(planned?.before ?? []);
   const after = toDiffableYaml(planned?.after ?? []);
   return (
     <>
-      <div class="actions" ref={bar} hidden={isViewingHistory.value}>
+      <div class="actions" ref={bar} hidden={isReadOnly}>
         <Button look="primary" icon="check" isDisabled={!planned && !isChanged} onClick={planned ? apply : review}>
           {planned ? t.apply : t.review}
         </Button>
@@ -61,10 +60,11 @@ export function ManifestEditor({ text, isChanged, onChange, plan, children }: Wo
       </div>
       <ErrorNotice error={error} />
       {planned?.note && <Notice tone="idle">{planned.note}</Notice>}
+      {planned?.warning && <Notice tone="busy">{planned.warning}</Notice>}
       {planned && <DiffView before={before} after={after} />}
       {/* Stays mounted, to keep its cursor and undo history. */}
       <div class="filling" hidden={planned !== undefined}>
-        <Editor text={text} onChange={isViewingHistory.value ? undefined : onChange} onSubmit={review} />
+        <Editor text={text} onChange={isReadOnly ? undefined : onChange} onSubmit={review} />
       </div>
     </>
   );

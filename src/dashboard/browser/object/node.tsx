@@ -5,7 +5,7 @@ import type { Node, Pod } from "#api/types/core.v1.ts";
 import { formatBinaryBytes } from "#lib/base/index.ts";
 import { drainPlan, specPatch } from "../../model/changes.ts";
 import { formatCores } from "../../model/format.ts";
-import { wellKnownResources } from "../../model/resources.ts";
+import { objectApiPath, wellKnownResources } from "../../model/resources.ts";
 import { isPodCompleted, nodeState } from "../../model/summaries.ts";
 import { allocatableOf, requestsOf, sumCpuAndMemory } from "../../model/usage.ts";
 import { Card, chips, DescriptionList, Meter, StatusBadge } from "../components/basics.tsx";
@@ -16,8 +16,9 @@ import { request, requestJson } from "../state/api.ts";
 import { resourceListPath, useObjects } from "../state/lists.ts";
 import { useUsageSamples } from "../state/measurements.ts";
 import { t } from "../state/preferences.ts";
-import { patchViewedObject, ObjectProblems, objectApiPath } from "./shared.tsx";
+import { ObjectProblems } from "./shared.tsx";
 import type { ObjectAction, KindView, KindViewProps } from "./view.ts";
+import { awaitObserved, changeObject, reportOutcome } from "./writes.ts";
 
 export const nodeView: KindView<Node> = {
   Status: ({ object }) => (
@@ -32,7 +33,7 @@ const podsOn = (node: Node) => ({ namespace: "", fieldSelector: `spec.nodeName=$
 function actionsOf(props: KindViewProps<Node>): readonly ObjectAction[] {
   const name = keyOf(props.object);
   const isCordoned = props.object.spec?.unschedulable ?? false;
-  const toggle = () => patchViewedObject(props, specPatch({ unschedulable: !isCordoned })).then(() => t.changed(name));
+  const toggle = () => changeObject(props, specPatch({ unschedulable: !isCordoned })).then(() => t.changed(name));
   return [
     isCordoned ? { icon: "resume", label: t.uncordon, run: toggle } : { icon: "cordon", label: t.cordon, run: toggle },
     { icon: "signOut", label: t.drain, run: () => askDrain(props) },
@@ -41,11 +42,9 @@ function actionsOf(props: KindViewProps<Node>): readonly ObjectAction[] {
 
 async function askDrain(props: KindViewProps<Node>): Promise<void> {
   const name = keyOf(props.object);
-  const plan = async () =>
-    drainPlan(
-      (await requestJson<KubeList<Pod>>(resourceListPath(wellKnownResources.pods, podsOn(props.object)))).items,
-    );
-  const { evicted, lost } = await plan();
+  const list = async () =>
+    (await requestJson<KubeList<Pod>>(resourceListPath(wellKnownResources.pods, podsOn(props.object)))).items;
+  const { evicted, lost } = drainPlan(await list());
   showConfirmation({
     title: t.drainPrompt(name),
     verb: t.drain,
@@ -59,11 +58,19 @@ async function askDrain(props: KindViewProps<Node>): Promise<void> {
       ),
     ],
     async act() {
-      await patchViewedObject(props, specPatch({ unschedulable: true }));
+      await changeObject(props, specPatch({ unschedulable: true }));
       // Plan again, because pods may have been added since the dialog opened.
-      const kept = (await Promise.all((await plan()).evicted.map(evict))).flat();
+      const now = drainPlan(await list());
+      const isIn = (pods: readonly Pod[]) => (pod: Pod) => pods.some((each) => each.metadata.uid === pod.metadata.uid);
+      if (!now.lost.every(isIn(lost))) throw new Error(t.changedSinceReview);
+      const kept = (await Promise.all(now.evicted.map(evict))).flat();
       if (kept.length > 0) throw new Error(t.drainIncomplete(kept.join(", ")));
-      return t.drained(name);
+      reportOutcome(
+        name,
+        awaitObserved(async () => !(await list()).some(isIn(now.evicted))),
+        t.drained(name),
+      );
+      return t.drainStarted(name);
     },
   });
 }

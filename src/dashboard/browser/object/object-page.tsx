@@ -28,7 +28,7 @@ import type { KindViewProps } from "./view.ts";
 import { kindViewOf } from "./views.ts";
 import { Logs } from "./index.ts";
 import { composition } from "../state/composition.ts";
-import { tabsOf } from "./tabs.ts";
+import { permittedTabsOf } from "./tabs.ts";
 
 const Terminal = lazy(() => dashboardHost.loadTerminal());
 const Edit = lazy(async () => (await import("../editor/edit.tsx")).EditObjectTab);
@@ -40,7 +40,9 @@ export function ObjectPage({ resource, pageRef }: { readonly resource: Resource;
   // List items have no apiVersion or kind.
   const object = useTyped(resource, list.items[0]);
   const { Status } = kindViewOf(resource);
-  const tabs = tabsOf(resource).filter((each) => !isViewingHistory.value || (each !== "logs" && each !== "terminal"));
+  const tabs = permittedTabsOf(resource, namespace).filter(
+    (each) => !isViewingHistory.value || (each !== "logs" && each !== "terminal"),
+  );
   const tab = tabs.find((each) => each === pageRef.tab) ?? "summary";
   const above = [
     <a href={hrefOf(listPageRefOf(resource))}>{resource.kind}</a>,
@@ -77,6 +79,8 @@ export function ObjectPage({ resource, pageRef }: { readonly resource: Resource;
         <History resource={resource} pageRef={pageRef} />
       ) : tab === "monitoring" ? (
         <composition.ObjectMonitoring object={{ kind: resource.kind, namespace, name }} />
+      ) : tab === "yaml" ? (
+        <Edit resource={resource} object={object} absence={absence} />
       ) : props ? (
         <Tab tab={tab} {...props} />
       ) : (
@@ -95,7 +99,6 @@ function useTyped(resource: Resource, item: KubeObject | undefined): KubeObject 
 
 function Tab({ tab, ...props }: KindViewProps & { readonly tab: TabName }) {
   const { Summary = Fields, podsOf } = kindViewOf(props.resource);
-  if (tab === "yaml") return <Edit {...props} />;
   if (tab === "summary")
     return (
       <>

@@ -14,11 +14,12 @@ import { previousVersionOf, type Revision, revisionsOf } from "../../model/chang
 import { wellKnownResources, type Resource } from "../../model/resources.ts";
 import { imagesOf } from "../../model/summaries.ts";
 import { showConfirmation } from "../components/dialogs.tsx";
-import { patch, requestJson } from "../state/api.ts";
+import { requestJson } from "../state/api.ts";
 import { resourceForKind } from "../state/discovery.ts";
 import { resourceListPath } from "../state/lists.ts";
 import { t } from "../state/preferences.ts";
 import type { KindViewProps } from "./view.ts";
+import { changeObject, followRollout } from "./writes.ts";
 import { lazy } from "../components/basics.tsx";
 
 const RevisionDiff = lazy(async () => (await import("../editor/revision-diff.tsx")).RevisionDiff);
@@ -45,7 +46,7 @@ export async function confirmRolloutUndo(props: KindViewProps<Deployment>): Prom
   confirmRollback(props, previous);
 }
 
-export function confirmRollback({ resource, object }: KindViewProps, revision: Revision): void {
+export function confirmRollback({ resource, object }: KindViewProps<Deployment>, revision: Revision): void {
   const { number, template, rollback } = revision;
   const { name = "", namespace } = object.metadata;
   const accept = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
@@ -57,13 +58,13 @@ export function confirmRollback({ resource, object }: KindViewProps, revision: R
     // As with kubectl, a rollback needs no permission to read Secrets.
     const missing = template?.spec ? await findDeletedPodDependencies(template.spec, get, () => undefined) : [];
     if (missing.length > 0) throw new Error(t.revisionLacks(missing.join(", ")));
-    await patch(objectPath(resource, { name, namespace }), rollback);
-    return t.rolloutStarted(name);
+    const reviewed = ({ metadata, spec }: Deployment) => [metadata.annotations, spec.template];
+    return followRollout({ resource, object: await changeObject({ resource, object }, rollback, { reviewed }) });
   };
   showConfirmation({
     title: t.rollbackPrompt(name, number),
     text: imagesOf(template).join(", "),
-    details: h(RevisionDiff, { current: (object as Deployment).spec.template, revision }),
+    details: h(RevisionDiff, { current: object.spec.template, revision }),
     verb: t.rollBack,
     act,
   });

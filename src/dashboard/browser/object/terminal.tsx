@@ -4,13 +4,14 @@ import { Terminal as Xterm } from "@xterm/xterm";
 import { useRef, useState } from "preact/hooks";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { Status } from "#api/types/meta.v1.ts";
-import { logSources } from "../../model/log-lines.ts";
-import { wellKnownResources } from "../../model/resources.ts";
+import { shellTargets } from "../../model/log-lines.ts";
+import { objectApiPath, wellKnownResources } from "../../model/resources.ts";
 import { Button, EmptyState, ErrorNotice, Loading, Notice, Select } from "../components/basics.tsx";
-import { isAllowed, runSocket } from "../state/api.ts";
+import { runSocket } from "../state/api.ts";
+import { clock } from "../state/clock.ts";
 import { type ListSelector, useObjects, useAbortableEffect } from "../state/lists.ts";
+import { isAllowed } from "../state/permissions.ts";
 import { styleToken, t } from "../state/preferences.ts";
-import { objectApiPath } from "./shared.tsx";
 
 /** The first byte of each `v4.channel.k8s.io` message. */
 const channel = { stdin: 0, stdout: 1, status: 3, resize: 4 } as const;
@@ -18,7 +19,7 @@ const shell = ["sh", "-c", "export TERM=xterm-256color; command -v bash >/dev/nu
 
 export function Terminal({ selection }: { readonly selection: ListSelector }) {
   const pods = useObjects(wellKnownResources.pods, selection);
-  const running = logSources(pods.items, false).filter(({ isRunning }) => isRunning);
+  const running = shellTargets(pods.items);
   // Keep the selection as pods come and go, so that a command never goes to another container unnoticed.
   const [picked, setPicked] = useState<(typeof running)[number] | undefined>(undefined);
   const [round, setRound] = useState(0);
@@ -86,6 +87,7 @@ function openTerminal(element: HTMLElement, ended: AbortSignal): Xterm {
   terminal.open(element);
   // Tab goes to the shell. Shift+Tab is left to the browser, so that keyboard focus is not trapped.
   terminal.attachCustomKeyEventHandler(({ key, shiftKey }) => !(key === "Tab" && shiftKey));
+  acceptInsertedText(terminal);
   const observer = new ResizeObserver(() => fit.fit());
   observer.observe(element);
   ended.addEventListener("abort", () => {
@@ -94,6 +96,21 @@ function openTerminal(element: HTMLElement, ended: AbortSignal): Xterm {
   });
   return terminal;
 }
+
+/** In its screen reader mode, xterm.js drops text that comes without a key, as from dictation or a phone's keyboard. */
+function acceptInsertedText(terminal: Xterm): void {
+  const field = terminal.textarea!;
+  let isKeyDown = false;
+  for (const type of ["keydown", "keyup", "blur"])
+    terminal.element!.addEventListener(type, () => (isKeyDown = type === "keydown"), { capture: true });
+  field.addEventListener("input", (event) => {
+    const { inputType, data } = event as InputEvent;
+    if (inputType === "insertText" && data && !isKeyDown) terminal.input(data);
+  });
+}
+
+/** A browser opens no other WebSocket while one waits for a dead node. */
+const openTimeoutMs = 10_000;
 
 /** Runs the shell, and returns a message that explains why it ended. */
 async function connect(
@@ -104,10 +121,13 @@ async function connect(
   const query = new URLSearchParams({ container, stdin: "true", stdout: "true", tty: "true" });
   for (const word of shell) query.append("command", word);
   let status: Status | undefined;
+  const overdue = new AbortController();
+  const cancelTimeout = clock.after(openTimeoutMs, () => overdue.abort());
   await runSocket(`${objectApiPath(wellKnownResources.pods, pod, "exec")}?${query}`, {
     protocol: "v4.channel.k8s.io",
-    signal: ended,
+    signal: AbortSignal.any([ended, overdue.signal]),
     onOpen(send) {
+      cancelTimeout();
       const sendOn = (id: number, text: string) => send(new TextEncoder().encode(String.fromCharCode(id) + text));
       const sendSize = () => sendOn(channel.resize, JSON.stringify({ Width: terminal.cols, Height: terminal.rows }));
       terminal.onData((text) => sendOn(channel.stdin, text));
@@ -122,6 +142,7 @@ async function connect(
         status = JSON.parse(new TextDecoder().decode(bytes.subarray(1)));
     },
   });
+  if (overdue.signal.aborted) return t.nodeSilent(pod.spec.nodeName!);
   if (status === undefined) return t.connectionEnded;
   return status.status === "Success" || status.reason === "NonZeroExitCode"
     ? t.shellEnded
@@ -131,5 +152,5 @@ async function connect(
 /** Browsers hide the WebSocket handshake response, so check the most likely cause with an access review. */
 async function whyRefused({ metadata: { namespace, name } }: Pod): Promise<string> {
   const resourceAttributes = { namespace, name, verb: "create", resource: "pods", subresource: "exec" };
-  return (await isAllowed(resourceAttributes).catch(() => true)) ? t.execRefused : t.mayNotExec;
+  return (await isAllowed(resourceAttributes)) ? t.execRefused : t.mayNotExec;
 }

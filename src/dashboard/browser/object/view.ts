@@ -3,6 +3,7 @@ import type { KubeObject } from "#api/index.ts";
 import type { Resource } from "../../model/resources.ts";
 import type { IconName } from "../components/icon.tsx";
 import type { ListSelector } from "../state/lists.ts";
+import type { Permission } from "../state/permissions.ts";
 
 export interface KindViewProps<T extends KubeObject = KubeObject> {
   readonly resource: Resource;
@@ -13,6 +14,8 @@ export interface ObjectAction {
   readonly icon: IconName;
   readonly label: string;
   readonly isDisabled?: boolean;
+  /** Defaults to patching the object. */
+  readonly needs?: Permission;
   /** Opens a confirmation dialog, or makes the change immediately and returns the success message. */
   readonly run: () => Promise<string | void> | void;
 }

@@ -10,10 +10,11 @@ import type { Workload } from "../../model/summaries.ts";
 import { showConfirmation } from "../components/dialogs.tsx";
 import { create, requestJson } from "../state/api.ts";
 import { clock } from "../state/clock.ts";
+import { permissionFor } from "../state/permissions.ts";
 import { t } from "../state/preferences.ts";
 import { confirmRolloutUndo, revisionResources } from "./rollback.ts";
-import { patchViewedObject } from "./shared.tsx";
 import type { ObjectAction, KindViewProps } from "./view.ts";
+import { awaitRollout, changeObject, followRollout, reportOutcome } from "./writes.ts";
 
 export function workloadActions(props: KindViewProps<Deployment>): readonly ObjectAction[] {
   const { kind } = props.resource;
@@ -53,16 +54,24 @@ export function runNowAction(props: KindViewProps<CronJob>): ObjectAction {
     if ((spec?.concurrencyPolicy ?? "Allow") !== "Allow") throw new Error(t.jobRunning(name));
     return showConfirmation({ title: t.runAgainPrompt(name), verb: t.runNow, act });
   };
-  return { icon: "deploy", label: t.runNow, run };
+  return {
+    icon: "deploy",
+    label: t.runNow,
+    needs: permissionFor("create", wellKnownResources.jobs, { namespace: metadata.namespace }),
+    run,
+  };
 }
 
 const nameOf = ({ object }: KindViewProps) => object.metadata.name!;
 
 function scale(props: KindViewProps<Deployment>): ObjectAction {
   const fields = [{ name: "replicas", label: t.replicas, value: props.object.spec?.replicas ?? 1 }];
-  const act = async ({ replicas }: Readonly<Record<string, string>>) => {
-    await patchViewedObject(props, specPatch({ replicas: Number(replicas) }), "scale");
-    return t.scaled(nameOf(props), Number(replicas));
+  const act = async (values: Readonly<Record<string, string>>) => {
+    const replicas = Number(values["replicas"]);
+    await changeObject(props, specPatch({ replicas }), { reviewed: ({ spec }) => spec.replicas, subresource: "scale" });
+    const object = { ...props.object, spec: { ...props.object.spec, replicas } };
+    reportOutcome(nameOf(props), awaitRollout({ ...props, object }), t.scaled(nameOf(props), replicas));
+    return t.scaleStarted(nameOf(props));
   };
   const { volumes = [] } = props.object.spec?.template?.spec ?? {};
   const claims = volumes.flatMap(({ persistentVolumeClaim: claim }) =>
@@ -72,6 +81,7 @@ function scale(props: KindViewProps<Deployment>): ObjectAction {
   return {
     icon: "scale",
     label: t.scale,
+    needs: permissionFor("patch", props.resource, props.object.metadata, "scale"),
     run: () => showConfirmation({ title: t.scalePrompt(nameOf(props)), text, verb: t.scale, fields, act }),
   };
 }
@@ -79,8 +89,16 @@ function scale(props: KindViewProps<Deployment>): ObjectAction {
 function setImage(props: KindViewProps<Workload>): ObjectAction {
   const containers = podTemplateOf(props.object)?.spec?.containers ?? [];
   const fields = containers.map(({ name, image = "" }) => ({ name, label: t.containerNamed(name), value: image }));
-  const act = (images: Readonly<Record<string, string>>) =>
-    patchViewedObject(props, imagePatch(props.resource.kind, images)).then(() => t.changed(nameOf(props)));
+  const act = async (typed: Readonly<Record<string, string>>) => {
+    const { kind } = props.resource;
+    const names = fields.filter(({ name, value }) => typed[name]!.trim() !== value).map(({ name }) => name);
+    if (names.length === 0) return t.noDifference;
+    const reviewed = (workload: Workload) =>
+      podTemplateOf(workload)?.spec?.containers.flatMap(({ name, image }) => (names.includes(name) ? [image] : []));
+    const images = Object.fromEntries(names.map((name) => [name, typed[name]!]));
+    const object = (await changeObject(props, imagePatch(kind, images), { reviewed })) as Deployment;
+    return kind === "CronJob" || object.spec.paused ? t.changed(nameOf(props)) : followRollout({ ...props, object });
+  };
   return {
     icon: "image",
     label: t.setImage,
@@ -89,7 +107,7 @@ function setImage(props: KindViewProps<Workload>): ObjectAction {
 }
 
 function restart(props: KindViewProps<Deployment>): ObjectAction {
-  const act = () => patchViewedObject(props, restartPatch(clock.now())).then(() => t.rolloutStarted(nameOf(props)));
+  const act = async () => followRollout({ ...props, object: await changeObject(props, restartPatch(clock.now())) });
   const run = () =>
     showConfirmation({ title: t.restartPrompt(nameOf(props)), text: t.restartText, verb: t.restart, act });
   return { icon: "restart", label: t.restart, isDisabled: props.object.spec?.paused, run };
@@ -105,6 +123,6 @@ function rollBack(props: KindViewProps<Deployment>): ObjectAction {
 }
 
 function pause(props: KindViewProps, field: "paused" | "suspend", isPaused = false): ObjectAction {
-  const run = () => patchViewedObject(props, specPatch({ [field]: !isPaused })).then(() => t.changed(nameOf(props)));
+  const run = () => changeObject(props, specPatch({ [field]: !isPaused })).then(() => t.changed(nameOf(props)));
   return isPaused ? { icon: "resume", label: t.resume, run } : { icon: "pause", label: t.pause, run };
 }

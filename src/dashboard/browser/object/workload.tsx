@@ -25,6 +25,7 @@ import { UsageCharts } from "../components/usage.tsx";
 import { useObjects } from "../state/lists.ts";
 import { usageScopeOf, useUsageSamples } from "../state/measurements.ts";
 import { isViewingHistory } from "../state/navigation.ts";
+import { permissionFor } from "../state/permissions.ts";
 import { t } from "../state/preferences.ts";
 import { HostLink } from "./service.tsx";
 import { ObjectProblems } from "./shared.tsx";
@@ -142,6 +143,7 @@ function Revisions(props: KindViewProps<Deployment>) {
                   !isViewingHistory.value && (
                     <Button
                       icon="rollback"
+                      needs={permissionFor("patch", props.resource, object.metadata)}
                       isDisabled={object.spec?.paused}
                       onClick={() => confirmRollback(props, revision)}
                     >

@@ -4,7 +4,7 @@ import { applicationFromForm, appNameFromImage } from "../../model/deploy-form.t
 import { formatRoute } from "../../model/routes.ts";
 import { Button, ErrorNotice, FormField, Page } from "../components/basics.tsx";
 import { useSubmit } from "../components/dialogs.tsx";
-import { navigateTo, namespace, route } from "../state/navigation.ts";
+import { navigateAfterSaving, namespace, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 import { composition } from "../state/composition.ts";
 
@@ -50,9 +50,17 @@ export function DeployPage() {
               />
             )}
           </FormField>
-          <FormField label={t.namespace}>
+          <FormField label={t.namespace} hint={t.namespaceHint}>
             {(ids) => (
-              <input {...ids} {...plain} name="namespace" required defaultValue={namespace.value || "default"} />
+              <input
+                {...ids}
+                {...plain}
+                name="namespace"
+                required
+                pattern="[a-z0-9]([a-z0-9\-]*[a-z0-9])?"
+                title={t.nameRule}
+                defaultValue={namespace.value || "default"}
+              />
             )}
           </FormField>
           <FormField label={t.replicas}>
@@ -80,5 +88,5 @@ async function deploy(fields: Readonly<Record<string, string>>): Promise<void> {
   const application = applicationFromForm(fields);
   if ("error" in application) throw new Error(t.formErrors[application.error]);
   const pageRef = await composition.deployApplication(application, fields["namespace"]!.trim());
-  navigateTo(formatRoute({ ...route.value, at: "", filter: "", pageRef }));
+  navigateAfterSaving(formatRoute({ ...route.value, at: "", filter: "", pageRef }));
 }

@@ -15,8 +15,9 @@ import { navigationItems } from "../shell/destinations.ts";
 import { requestJson, withQuery } from "../state/api.ts";
 import { clock } from "../state/clock.ts";
 import { discover, discoveredResources, listableResources } from "../state/discovery.ts";
-import { resourceListPath, useAbortableEffect, watch } from "../state/lists.ts";
+import { readQueryAt, resourceListPath, useAbortableEffect, watch } from "../state/lists.ts";
 import { selectedTime, hrefOf, listPageRefOf, namespace, pageRefOf } from "../state/navigation.ts";
+import { permissionFor } from "../state/permissions.ts";
 import { t } from "../state/preferences.ts";
 
 export function KindsPage() {
@@ -80,7 +81,11 @@ export function GenericList({ resource }: { readonly resource: Resource }) {
     navigationItems().find(({ pageRef }) => "resource" in pageRef && pageRef.resource === resourceName(resource))
       ?.title ?? resource.kind;
   const create = (
-    <Button icon="create" href={hrefOf({ page: "create" }, resourceName(resource))}>
+    <Button
+      icon="create"
+      needs={permissionFor("create", resource, { namespace: namespace.value })}
+      href={hrefOf({ page: "create" }, resourceName(resource))}
+    >
       {t.create}
     </Button>
   );
@@ -129,7 +134,7 @@ function useServerTable(path: string): TableState {
         const startMs = clock.monotonicMs();
         try {
           const accept = "application/json;as=Table;g=meta.k8s.io;v=v1";
-          const table = await requestJson<ServerTable>(withQuery(path, { at: time }), { accept, signal: ended });
+          const table = await requestJson<ServerTable>(withQuery(path, readQueryAt(time)), { accept, signal: ended });
           const items = (table.rows ?? []).map(({ cells, object }) => ({ cells, metadata: object.metadata }));
           setState({ items, definitions: table.columnDefinitions ?? [], isComplete: true });
           if (time !== "") return;

@@ -1,18 +1,20 @@
 /** The start page: problems first, then a cluster summary. */
 import type { ComponentChildren } from "preact";
 import { useMemo } from "preact/hooks";
-import { keyOf } from "#api/index.ts";
+import { isNodeReady, keyOf } from "#api/index.ts";
 import type { CoreClusterState } from "#api/problems/index.ts";
 import { wellKnownResources } from "../../model/resources.ts";
 import type { PageRef } from "../../model/routes.ts";
-import { isPodCompleted, nodeState, podState, type StatusTone, workloadSummary } from "../../model/summaries.ts";
+import { isPodCompleted, podState, type StatusTone, workloadSummary } from "../../model/summaries.ts";
 import { allocatableOf, sumCpuAndMemory } from "../../model/usage.ts";
 import { Button, Card, EmptyState, ErrorNotice, Loading, Notice, Page } from "../components/basics.tsx";
 import { EventTable } from "../components/object-tables.tsx";
 import { ProblemList } from "../components/problems.tsx";
 import { UsageCharts } from "../components/usage.tsx";
+import { isStale } from "../state/lists.ts";
 import { usageScopeOf, useUsageSamples } from "../state/measurements.ts";
 import { hrefOf, isViewingHistory, listPageRefOf, namespace } from "../state/navigation.ts";
+import { deployPermission } from "../state/permissions.ts";
 import { t } from "../state/preferences.ts";
 import { type ProblemsState, useProblems } from "../state/problems.ts";
 import { composition } from "../state/composition.ts";
@@ -35,7 +37,7 @@ export function Overview() {
         <div class="card">
           <EmptyState>
             {t.nothingRuns}
-            <Button look="primary" icon="deploy" href={hrefOf({ page: "deploy" })}>
+            <Button look="primary" icon="deploy" needs={deployPermission()} href={hrefOf({ page: "deploy" })}>
               {t.deployImage}
             </Button>
           </EmptyState>
@@ -56,11 +58,11 @@ export function Overview() {
 /** Reports "no problems" only for the resources that the user may read. */
 function HealthNotice({ problems, isComplete, refused, error }: ProblemsState) {
   // In the live view, the connection notice already shows the error.
-  if (error) return isViewingHistory.value ? <ErrorNotice error={error} /> : null;
+  if (error || isStale.value) return isViewingHistory.value ? <ErrorNotice error={error} /> : null;
   if (refused.includes("pods"))
     return <Notice tone="idle">{namespace.value === "" ? t.chooseNamespace : t.mayNotReadPods}</Notice>;
   if (!isComplete) return problems.length === 0 ? <Loading /> : null;
-  const unchecked = refused.length > 0 && <p class="muted">{t.notChecked(refused.join(", "))}</p>;
+  const unchecked = refused.length > 0 && <p class="muted">{t.notChecked}</p>;
   return problems.length > 0 ? (
     unchecked || null
   ) : (
@@ -82,7 +84,10 @@ function Tiles({ state }: { readonly state: CoreClusterState }) {
   return (
     <div class="tiles">
       {nodes && (
-        <Tile pageRef={listPageRefOf(wellKnownResources.nodes)} tones={nodes.map((node) => nodeState(node).tone)}>
+        <Tile
+          pageRef={listPageRefOf(wellKnownResources.nodes)}
+          tones={nodes.map((node) => (isNodeReady(node) ? "good" : "bad"))}
+        >
           {t.nodes}
         </Tile>
       )}
@@ -110,14 +115,15 @@ function Tile({ pageRef, tones, children }: TileProps) {
   const counts = (["good", "busy", "bad"] as const).map(
     (tone) => [tone, tones.filter((each) => each === tone).length] as const,
   );
+  const isUnknown = isStale.value && !isViewingHistory.value;
   return (
     <a class="card tile" href={hrefOf(pageRef)}>
       <span>{children}</span>
       <span class="muted">
-        <strong>{counts[0]![1].toLocaleString()}</strong> {t.ofReady(tones.length)}
+        <strong>{isUnknown ? "?" : counts[0]![1].toLocaleString()}</strong> {t.ofReady(tones.length)}
       </span>
       <span class="bar">
-        {counts.map(([tone, count]) => count > 0 && <span class={tone} style={{ flexGrow: count }} />)}
+        {!isUnknown && counts.map(([tone, count]) => count > 0 && <span class={tone} style={{ flexGrow: count }} />)}
       </span>
     </a>
   );

@@ -10,6 +10,7 @@ import { type Column, Table } from "../components/table.tsx";
 import { RowActions } from "../object/actions.tsx";
 import { useObjects } from "../state/lists.ts";
 import { hrefOf, namespace, pageRefOf } from "../state/navigation.ts";
+import { deployPermission } from "../state/permissions.ts";
 import { t } from "../state/preferences.ts";
 
 interface Row extends KubeObject, WorkloadSummary {
@@ -50,7 +51,7 @@ export function WorkloadsPage() {
       ? undefined
       : [
           t.nothingRuns,
-          <Button look="primary" icon="deploy" href={hrefOf({ page: "deploy" })}>
+          <Button look="primary" icon="deploy" needs={deployPermission()} href={hrefOf({ page: "deploy" })}>
             {t.deployImage}
           </Button>,
         ];

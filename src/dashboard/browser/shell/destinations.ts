@@ -2,7 +2,9 @@
 import { wellKnownResources } from "../../model/resources.ts";
 import type { PageRef } from "../../model/routes.ts";
 import type { IconName } from "../components/icon.tsx";
-import { listPageRefOf } from "../state/navigation.ts";
+import { findResourceByName } from "../state/discovery.ts";
+import { listPageRefOf, namespace } from "../state/navigation.ts";
+import { mayDo, type Permission, permissionFor } from "../state/permissions.ts";
 import { t } from "../state/preferences.ts";
 import type { FeaturePage } from "./feature-page.ts";
 import { composition } from "../state/composition.ts";
@@ -11,6 +13,8 @@ export interface NavigationItem {
   readonly title: string;
   readonly icon: IconName;
   readonly pageRef: PageRef;
+  /** Defaults to listing the resource, for a list. */
+  readonly needs?: Permission | undefined;
 }
 
 export interface MenuSection {
@@ -21,7 +25,24 @@ export interface MenuSection {
   readonly destinations: readonly NavigationItem[];
 }
 
-export const menuSections = (): readonly MenuSection[] => [
+export const menuSections = (): readonly MenuSection[] =>
+  allSections().map((section) => ({ ...section, destinations: section.destinations.filter(isOffered) }));
+
+/** Without a chosen namespace, a refusal does not tell whether the user may list the resource in one. */
+function isOffered({ pageRef, needs }: NavigationItem): boolean {
+  if (needs) return mayDo(needs) !== false;
+  const resource = pageRef.page === "list" ? findResourceByName(pageRef.resource) : undefined;
+  if (resource === undefined || (resource.namespaced && namespace.value === "")) return true;
+  return mayDo(permissionFor("list", resource, { namespace: namespace.value })) !== false;
+}
+
+/** Checks two common kinds, because the server cannot say whether the user may create any kind at all. */
+export const mayCreate = (): boolean =>
+  [wellKnownResources.configMaps, wellKnownResources.deployments].some((resource) =>
+    mayDo(permissionFor("create", resource, { namespace: namespace.value })),
+  );
+
+const allSections = (): readonly MenuSection[] => [
   {
     destinations: [
       { title: t.overview, icon: "overview", pageRef: { page: "overview" } },
@@ -61,7 +82,12 @@ export const menuSections = (): readonly MenuSection[] => [
       { title: t.claims, icon: "storage", pageRef: listPageRefOf(wellKnownResources.persistentVolumeClaims) },
       ...ofFeatures("advanced"),
       { title: "DNS", icon: "search", pageRef: { page: "dns" } },
-      { title: t.members, icon: "members", pageRef: { page: "members" } },
+      {
+        title: t.members,
+        icon: "members",
+        pageRef: { page: "members" },
+        needs: { verb: "get", path: "/kubun/v1/members" },
+      },
       { title: t.allKinds, icon: "kinds", pageRef: { page: "kinds" } },
     ],
   },
@@ -70,13 +96,16 @@ export const menuSections = (): readonly MenuSection[] => [
 export const navigationItems = (): readonly NavigationItem[] =>
   menuSections().flatMap(({ destinations }) => destinations);
 
-export const createMenuItems = (): readonly NavigationItem[] => [
-  { title: t.deployImage, icon: "deploy", pageRef: { page: "deploy" } },
-  ...ofFeatures("create"),
-  { title: t.createFromYaml, icon: "create", pageRef: { page: "create" } },
-];
+export function createMenuItems(): readonly NavigationItem[] {
+  if (!mayCreate()) return [];
+  return [
+    { title: t.deployImage, icon: "deploy", pageRef: { page: "deploy" } },
+    ...ofFeatures("create"),
+    { title: t.createFromYaml, icon: "create", pageRef: { page: "create" } },
+  ];
+}
 
 const ofFeatures = (section: FeaturePage["section"]): readonly NavigationItem[] =>
   composition.pages
     .filter((each) => each.section === section)
-    .map(({ title, icon, pageRef }) => ({ title: title(), icon, pageRef }));
+    .map(({ title, icon, pageRef, needs }) => ({ title: title(), icon, pageRef, needs }));

@@ -9,7 +9,7 @@ import { Icon, type IconName } from "../components/icon.tsx";
 import { tabsOf } from "../object/tabs.ts";
 import { listableResources } from "../state/discovery.ts";
 import { useObjects } from "../state/lists.ts";
-import { navigateTo, hrefOf, listPageRefOf, navigationGuard, pageRefOf, route } from "../state/navigation.ts";
+import { navigateTo, hrefOf, listPageRefOf, pageRefOf, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 import { createMenuItems, navigationItems } from "./destinations.ts";
 
@@ -49,7 +49,7 @@ export function CommandPalette({ onClose }: { readonly onClose: () => void }) {
   const open = (entry: Entry | undefined) => {
     if (entry === undefined) return;
     onClose();
-    if (navigationGuard.peek()?.() !== false) navigateTo(entry.href());
+    navigateTo(entry.href());
   };
   const onKeyDown = (event: KeyboardEvent) => {
     const move = { ArrowDown: 1, ArrowUp: -1, Enter: 0 }[event.key];

@@ -3,15 +3,17 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { wellKnownResources } from "../../model/resources.ts";
 import { formatRoute, isNamespace, type PageRef } from "../../model/routes.ts";
-import { Button, ErrorNotice, Notice, type ChildrenProps, Select } from "../components/basics.tsx";
+import { formatDateTime, Button, ErrorNotice, Notice, type ChildrenProps, Select } from "../components/basics.tsx";
 import { ToastList, ConfirmationHost } from "../components/dialogs.tsx";
 import { Icon, Logo } from "../components/icon.tsx";
 import { PageRouter } from "../pages/page-router.tsx";
+import { outage } from "../state/connection.ts";
 import { discover } from "../state/discovery.ts";
-import { isWatchInterrupted, useObjects } from "../state/lists.ts";
+import { isStale, useObjects } from "../state/lists.ts";
 import { replaceRoute, navigateTo, hrefOf, isViewingHistory, namespace, route } from "../state/navigation.ts";
+import { deployPermission } from "../state/permissions.ts";
 import { t } from "../state/preferences.ts";
-import { type NavigationItem, menuSections } from "./destinations.ts";
+import { mayCreate, type NavigationItem, menuSections } from "./destinations.ts";
 import { CommandPalette } from "./palette.tsx";
 import { HistoryTimeline } from "./history-timeline.tsx";
 
@@ -74,17 +76,19 @@ export function Shell({ account }: { readonly account?: ComponentChildren }) {
         <Button icon="history" isPressed={hasTimeBar} onClick={hasTimeBar ? closeTimeBar : () => setWantsTime(true)}>
           <span class="wordy">{t.lookBack}</span>
         </Button>
-        <Button icon="create" href={hrefOf({ page: "create" })}>
-          <span class="wordy">YAML</span>
-        </Button>
-        <Button icon="deploy" look="primary" href={hrefOf({ page: "deploy" })}>
+        {mayCreate() && (
+          <Button icon="create" href={hrefOf({ page: "create" })}>
+            <span class="wordy">YAML</span>
+          </Button>
+        )}
+        <Button icon="deploy" look="primary" needs={deployPermission()} href={hrefOf({ page: "deploy" })}>
           <span class="wordy">{t.deploy}</span>
         </Button>
       </header>
       <Menu>{account}</Menu>
       {hasTimeBar && <HistoryTimeline onClose={closeTimeBar} />}
-      <main id="main" ref={main} tabIndex={-1}>
-        {isWatchInterrupted.value && <Notice tone="busy">{t.interrupted}</Notice>}
+      <main id="main" ref={main} tabIndex={-1} class={isStale.value ? "stale" : undefined}>
+        <StalenessNotice />
         <Guarded key={page}>
           <PageRouter pageRef={pageRef} />
         </Guarded>
@@ -94,6 +98,11 @@ export function Shell({ account }: { readonly account?: ComponentChildren }) {
       <ToastList />
     </div>
   );
+}
+
+function StalenessNotice() {
+  if (!outage.value) return isStale.value ? <Notice tone="busy">{t.interrupted}</Notice> : null;
+  return <Notice tone="bad">{t.outages[outage.value.type](formatDateTime(outage.value.sinceMs))}</Notice>;
 }
 
 /** All tabs of a page have the same key. */

@@ -3,7 +3,6 @@ import { signal } from "@preact/signals";
 import { ApiError, type KubeList, type KubeObject, parseWarningHeader } from "#api/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
 import { readJson } from "#lib/base/index.ts";
-import type { ResourceAttributes, SelfSubjectAccessReview } from "#api/types/authorization.v1.ts";
 import type { Patch } from "../../model/changes.ts";
 import { syncServerTime } from "./clock.ts";
 import { dashboardHost, type SocketOptions } from "./host.ts";
@@ -30,18 +29,30 @@ export async function request(path: string, options: RequestOptions = {}): Promi
   const headers = new Headers({ accept });
   if (token.peek() !== "") headers.set("authorization", `Bearer ${token.peek()}`);
   if (body !== undefined) headers.set("content-type", contentType);
-  const response = await dashboardHost.fetch(path, {
-    method,
-    headers,
-    body: JSON.stringify(body),
-    signal: options.signal ?? null,
-  });
+  const response = await fetchInterruptibly(path, { method, headers, body: JSON.stringify(body) }, options.signal);
   syncServerTime(response.headers.get("date"));
   if (method !== "GET") for (const text of parseWarningHeader(response.headers.get("warning"))) showToast(text, "busy");
   if (response.ok) return response;
   if (response.status === 401) isTokenRejected.value = true;
   const status = (await response.json().catch(() => undefined)) as Status | undefined;
   throw new ApiError({ metadata: {}, message: `HTTP ${response.status}`, ...status, code: response.status });
+}
+
+const unanswered = new Set<AbortController>();
+
+/** Ends the reads that wait for an answer. They would keep the browser's six connections, and block all others. */
+export function interruptReads(): void {
+  for (const each of unanswered) each.abort(new TypeError("the server has not answered"));
+}
+
+async function fetchInterruptibly(path: string, init: RequestInit, ended: AbortSignal | undefined): Promise<Response> {
+  const own = new AbortController();
+  if (init.method === "GET" || path.includes("/selfsubjectaccessreviews")) unanswered.add(own);
+  try {
+    return await dashboardHost.fetch(path, { ...init, signal: AbortSignal.any([own.signal, ended ?? own.signal]) });
+  } finally {
+    unanswered.delete(own);
+  }
 }
 
 export async function requestJson<T>(path: string, options?: RequestOptions): Promise<T> {
@@ -96,8 +107,3 @@ export async function runSocket(path: string, options: Optional<SocketOptions, "
 }
 
 type Optional<T, Key extends keyof T> = Omit<T, Key> & Partial<Pick<T, Key>>;
-
-export async function isAllowed(resourceAttributes: ResourceAttributes): Promise<boolean> {
-  const path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
-  return (await create<SelfSubjectAccessReview>(path, { metadata: {}, spec: { resourceAttributes } })).status!.allowed;
-}

@@ -16,6 +16,7 @@ import type { Resource } from "../../model/resources.ts";
 import type { ListSelector } from "../../model/selection.ts";
 import { requestList, runSocket, withQuery } from "./api.ts";
 import { clock } from "./clock.ts";
+import { outage, watchLifetime } from "./connection.ts";
 import { selectedTime, namespace as chosenNamespace } from "./navigation.ts";
 
 export type { ListSelector };
@@ -57,8 +58,8 @@ const lists = new Map<string, SharedList>();
 const lingerMs = 30_000;
 
 const interrupted = signal<ReadonlySet<string>>(new Set());
-/** True if a list on the page is stale because the server is not responding. */
-export const isWatchInterrupted = computed(() => interrupted.value.size > 0);
+/** True if the page may be out of date, because the server does not respond or has no quorum. */
+export const isStale = computed(() => interrupted.value.size > 0 || outage.value !== undefined);
 
 function noteInterruption(key: string, isDown: boolean): void {
   const keys = interrupted.peek();
@@ -93,9 +94,13 @@ function sharedList(path: string, time: string): SharedList {
   return lists.get(key)!;
 }
 
+/** Without a quorum, only the server's cache can answer. It ignores `limit`. */
+export const readQueryAt = (time: string): Readonly<Record<string, string>> =>
+  time === "" && outage.peek() ? { resourceVersion: "0" } : { at: time };
+
 function sourceOf(path: string, time: string): ListSource<KubeObject> {
   const list: ListSource<KubeObject>["list"] = (query, ended) =>
-    requestList(withQuery(path, { ...query, at: time }), ended);
+    requestList(withQuery(path, { ...query, ...readQueryAt(time) }), ended);
   return time === ""
     ? { list, watch: (query, ended, onEvent) => watch(withQuery(path, query), ended, onEvent) }
     : { list };
@@ -109,7 +114,7 @@ export function watch(
   onEvent: (event: ListEvent<KubeObject>) => void,
 ): Promise<void> {
   return runSocket(path, {
-    signal: ended,
+    signal: AbortSignal.any([ended, watchLifetime()]),
     onMessage: (message) =>
       onEvent(parseJson(typeof message === "string" ? message : decoder.decode(message)) as ListEvent<KubeObject>),
   });

@@ -12,6 +12,7 @@ import {
 } from "../../model/routes.ts";
 import { clock, clockTick } from "./clock.ts";
 import { dashboardHost } from "./host.ts";
+import { hasUnsavedWork, mayLeavePage } from "./unsaved.ts";
 
 const current = () => parseRoute(dashboardHost.address.current());
 
@@ -37,10 +38,21 @@ export function pageRefOf(resource: Resource, { namespace: own, name = "" }: Kub
   return { page: "object", resource: resourceName(resource), namespace: resource.namespaced ? own : undefined, name };
 }
 
+/** Asks first if that would discard unsaved work. */
 export function navigateTo(href: string): void {
+  if (mayShow(parseRoute(new URL(href, dashboardHost.address.current())))) navigateAfterSaving(href);
+}
+
+export function navigateAfterSaving(href: string): void {
   const { pathname, search } = dashboardHost.address.current();
   if (href !== pathname + search) dashboardHost.address.push(href);
   route.value = current();
+}
+
+/** A page keeps its state when only the namespace, the filter or the range changes. */
+function mayShow(next: Route): boolean {
+  const pageOf = ({ pageRef, at }: Route) => formatRoute({ pageRef, namespace: "", at: at && "past", filter: "" });
+  return pageOf(next) === pageOf(route.peek()) || mayLeavePage();
 }
 
 let cancelWrite: (() => void) | undefined;
@@ -49,18 +61,21 @@ let cancelWrite: (() => void) | undefined;
  * Updates the URL without adding a history entry. Debounced, because Safari allows only 100 such changes in 10 seconds.
  */
 export function replaceRoute(changes: Partial<Route>): void {
-  const next = (route.value = { ...route.peek(), ...changes });
+  const next = { ...route.peek(), ...changes };
+  if (!mayShow(next)) return;
+  route.value = next;
   cancelWrite?.();
   cancelWrite = clock.after(150, () => route.peek() === next && dashboardHost.address.replace(formatRoute(next)));
 }
 
-/** Set while an editor has unsaved changes. The function returns false if the user wants to stay. */
-export const navigationGuard = signal<(() => boolean) | undefined>(undefined);
-
 export function startNavigation(): void {
   route.value = current();
-  addEventListener("popstate", () => (route.value = current()));
-  addEventListener("beforeunload", (event) => navigationGuard.peek() && event.preventDefault());
+  // The browser has already changed the address, so staying means putting it back.
+  addEventListener("popstate", () => {
+    if (mayShow(current())) route.value = current();
+    else dashboardHost.address.push(formatRoute(route.peek()));
+  });
+  addEventListener("beforeunload", (event) => hasUnsavedWork(document) && event.preventDefault());
 
   // Links are ordinary anchors, so they can also be opened in new tabs.
   document.addEventListener("click", (event) => {
@@ -68,6 +83,6 @@ export function startNavigation(): void {
     if (!href?.startsWith(dashboardBasePath) || event.button !== 0 || event.metaKey || event.ctrlKey || event.shiftKey)
       return;
     event.preventDefault();
-    if (navigationGuard.peek()?.() !== false) navigateTo(href);
+    navigateTo(href);
   });
 }

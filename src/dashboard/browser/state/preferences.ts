@@ -1,7 +1,9 @@
 /** Language and theme. Both follow the system until the user chooses. */
 import { effect, signal } from "@preact/signals";
+import type { ApiError } from "#api/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { type Language, loadTexts, preferredLanguage, type Texts, type Translations } from "../../languages/index.ts";
+import { recognizeError } from "../../model/errors.ts";
 import { SocketError } from "./api.ts";
 
 /** Texts in the current language. All components are remounted when `language` changes. */
@@ -38,10 +40,14 @@ async function loadLanguage(chosen: Language): Promise<void> {
   document.documentElement.lang = language.value = chosen;
 }
 
-/** Server messages are shown untranslated. */
+/** Other server messages are shown untranslated. */
 export function describeError(error: unknown): string {
-  const isUnanswered = error instanceof SocketError || error instanceof TypeError;
-  return isUnanswered ? t.noAnswer : errorMessage(error);
+  if (error instanceof SocketError || error instanceof TypeError) return t.noAnswer;
+  // The Compose engine's bundle has its own copy of ApiError.
+  const { status } = (error ?? {}) as Partial<ApiError>;
+  const known = status && recognizeError(status);
+  if (!known) return errorMessage(error);
+  return known.type === "forbidden" ? t.forbidden(known) : t.knownErrors[known.type](known.name);
 }
 
 const systemIsDark = matchMedia("(prefers-color-scheme: dark)");

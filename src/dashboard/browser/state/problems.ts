@@ -4,7 +4,8 @@ import { isReason, type KubeList } from "#api/index.ts";
 import { type CoreClusterState, isSourceNeeded, type Problem, type ProblemSource } from "#api/problems/index.ts";
 import { isNonRetryableError } from "../../model/live-list.ts";
 import { requestJson, withQuery } from "./api.ts";
-import { useList, useAsyncResult } from "./lists.ts";
+import { outage } from "./connection.ts";
+import { readQueryAt, useList, useAsyncResult } from "./lists.ts";
 import { selectedTime, viewedTimeMs } from "./navigation.ts";
 import { composition } from "./composition.ts";
 
@@ -51,14 +52,14 @@ function useSource(source: ProblemSource, namespace: string, isNeeded: boolean) 
   const isWatched = isNeeded && isList && !metadataOnly;
   const isPolled = isNeeded && !isWatched && (isList || selectedTime.value === "");
   const list = useList(isWatched ? path : undefined);
-  const url = withQuery(path, { at: selectedTime.value });
+  const url = withQuery(path, isList ? readQueryAt(selectedTime.value) : {});
   const accept = metadataOnly && "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
   const load = async (signal: AbortSignal) => {
     const answer = await requestJson<KubeList>(url, { accept, signal });
     return isList ? answer.items : answer;
   };
   const { value, error } = useAsyncResult<unknown>(
-    isPolled ? url : undefined,
+    isPolled ? `${url} ${outage.value?.type}` : undefined,
     load,
     selectedTime.value === "" ? 15_000 : undefined,
   );

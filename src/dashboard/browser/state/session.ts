@@ -3,6 +3,8 @@ import { effect, signal } from "@preact/signals";
 import { ApiError } from "#api/index.ts";
 import type { SelfSubjectReview } from "#api/types/authentication.v1.ts";
 import { isTokenRejected, request, requestJson, token } from "./api.ts";
+import { namespace, replaceRoute } from "./navigation.ts";
+import { isAllowed } from "./permissions.ts";
 
 export type SignOutReason = "linkRefused" | "tokenRefused" | "expired" | "unreachable";
 
@@ -64,13 +66,22 @@ async function tryToken(candidate: string): Promise<SignOutReason | undefined> {
     const { status } = await requestJson<SelfSubjectReview>(path, { method: "POST", body: {} });
     storage.setItem(storageKey, candidate);
     isTokenRejected.value = false;
-    session.value = { type: "signedIn", user: status?.userInfo?.username ?? "" };
+    const user = status?.userInfo?.username ?? "";
+    await chooseOwnNamespace(user);
+    session.value = { type: "signedIn", user };
     return undefined;
   } catch (error) {
     if (!(error instanceof ApiError) || error.code >= 429) return "unreachable";
     storage.removeItem(storageKey);
     return "tokenRefused";
   }
+}
+
+/** A ServiceAccount that cannot see the whole cluster starts in its own namespace. */
+async function chooseOwnNamespace(user: string): Promise<void> {
+  const [, own] = /^system:serviceaccount:([^:]+):/.exec(user) ?? [];
+  if (own && namespace.peek() === "" && !(await isAllowed({ verb: "list", resource: "pods" })))
+    replaceRoute({ namespace: own });
 }
 
 // After the reload, the token is rejected again and the sign-in page says so.

@@ -12,7 +12,15 @@ import {
   Page,
   StatusBadge,
 } from "#dashboard/browser/components/index.ts";
-import { isViewingHistory, request, requestJson, route, t, useList } from "#dashboard/browser/state/index.ts";
+import {
+  kubunPermission,
+  isViewingHistory,
+  request,
+  requestJson,
+  route,
+  t,
+  useList,
+} from "#dashboard/browser/state/index.ts";
 import { formatRoute } from "#dashboard/model/index.ts";
 import type { TimelineEntry } from "#features/monitoring/api/index.ts";
 import {
@@ -27,6 +35,7 @@ import { guessAlertFormat, saveReceiver } from "../api/save-receiver.ts";
 import { alertProblemSources } from "../problems/state.ts";
 
 const { path } = alertProblemSources.alertReceivers;
+const needs = (verb: string) => kubunPermission(verb, "alertreceivers");
 
 export function Alerts() {
   const { items, isComplete, error } = useList<AlertReceiver>(path);
@@ -36,7 +45,7 @@ export function Alerts() {
       title={t.alerts}
       actions={
         !isViewingHistory.value && (
-          <Button icon="create" onClick={askToAdd}>
+          <Button icon="create" needs={needs("create")} onClick={askToAdd}>
             {t.addReceiver}
           </Button>
         )
@@ -133,8 +142,10 @@ function Receiver({ receiver: { metadata, spec, status } }: { readonly receiver:
       <StatusBadge tone={tones[state]}>{t.receiverStates[state]}</StatusBadge>
       {!isViewingHistory.value && (
         <span class="actions">
-          <Button onClick={() => askToTest(name)}>{t.sendTest}</Button>
-          <Button icon="delete" label={t.delete} onClick={() => askToDelete(metadata)} />
+          <Button needs={needs("patch")} onClick={() => askToTest(name)}>
+            {t.sendTest}
+          </Button>
+          <Button icon="delete" needs={needs("delete")} label={t.delete} onClick={() => askToDelete(metadata)} />
         </span>
       )}
     </li>

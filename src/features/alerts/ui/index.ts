@@ -1,5 +1,5 @@
 import { type FeaturePage, lazy } from "#dashboard/browser/components/index.ts";
-import { t } from "#dashboard/browser/state/index.ts";
+import { kubunPermission, t } from "#dashboard/browser/state/index.ts";
 
 export const alertPages: readonly FeaturePage[] = [
   {
@@ -7,6 +7,7 @@ export const alertPages: readonly FeaturePage[] = [
     section: "cluster",
     title: () => t.alerts,
     icon: "warning",
+    needs: kubunPermission("list", "alertreceivers"),
     Content: lazy(async () => (await import("./alerts.tsx")).Alerts),
   },
 ];

@@ -10,12 +10,14 @@ import {
   describeError,
   hrefOf,
   isViewingHistory,
-  navigateTo,
+  mayDo,
+  navigateAfterSaving,
+  permissionFor,
   pageRefForObjectRef,
   showToast,
   t,
 } from "#dashboard/browser/state/index.ts";
-import type { PageRef, TabName } from "#dashboard/model/index.ts";
+import { type PageRef, type TabName, wellKnownResources } from "#dashboard/model/index.ts";
 import type { FailedReleaseError, Risk } from "#features/releases/api/index.ts";
 import { type Application, type ApplicationId, applicationKey, type ApplicationService } from "./model/applications.ts";
 import { type ApplicationOperations, applicationOperationsOf } from "./operations.ts";
@@ -78,17 +80,31 @@ export async function deployNewApplication(settings: Settings, namespace: string
   return { page: "feature", name: "applications", path: [namespace, id.origin, name] };
 }
 
+export const mayChange = ({ namespace }: ApplicationId): boolean | undefined =>
+  mayDo(permissionFor("patch", wellKnownResources.deployments, { namespace }));
+
 export function ApplicationActions({ application }: Shown) {
   const operations = applicationOperationsOf(application);
-  if (operations === undefined || isViewingHistory.value) return null;
+  if (operations === undefined || isViewingHistory.value || !mayChange(application)) return null;
   const { name, parts } = application;
   const act = async () => {
     await (await loadReleaseOperations(application)).remove();
-    navigateTo(hrefOf({ page: "feature", name: "applications" }));
+    navigateAfterSaving(hrefOf({ page: "feature", name: "applications" }));
     return t.removed(name);
   };
   const remove = () =>
-    showConfirmation({ title: t.removePrompt(name), text: t.removeText, verb: t.remove, isDangerous: true, act });
+    showConfirmation({
+      title: t.removePrompt(name),
+      text: [
+        t.removeText,
+        <p>
+          {t.services}: {parts.map((part) => part.name).join(", ")}
+        </p>,
+      ],
+      verb: t.remove,
+      isDangerous: true,
+      act,
+    });
   return (
     <>
       {lifecycleActions(application, operations, name, parts).map(({ icon, label, run }) => (
@@ -105,21 +121,34 @@ export function ServiceActions({ application, part }: Shown & { readonly part: A
   if (isViewingHistory.value) return null;
   const { kind } = part.resource;
   const operations = applicationOperationsOf(application);
-  const actions = operations && [
-    ...(kind === "Deployment" ? [scaleAction(application, operations, part)] : []),
-    ...(kind === "CronJob" ? [runNowAction({ resource: part.resource, object: part.workload as CronJob })] : []),
-    ...lifecycleActions(application, operations, part.name, [part]),
-  ];
+  const actions =
+    operations && mayChange(application)
+      ? [
+          ...(kind === "Deployment" ? [scaleAction(application, operations, part)] : []),
+          ...(kind === "CronJob" ? [runNowAction({ resource: part.resource, object: part.workload as CronJob })] : []),
+          ...lifecycleActions(application, operations, part.name, [part]),
+        ]
+      : [];
   const pageRef = pageRefForObjectRef({ kind, ...part.workload.metadata })!;
   const link = (name: "logs" | "terminal", tab: TabName = name) => (
-    <Button look="quiet" icon={name} label={`${t.tabs[name]}: ${part.name}`} href={hrefOf({ ...pageRef, tab })}>
+    <Button
+      look="quiet"
+      icon={name}
+      needs={
+        name === "terminal"
+          ? permissionFor("create", wellKnownResources.pods, { namespace: application.namespace }, "exec")
+          : undefined
+      }
+      label={`${t.tabs[name]}: ${part.name}`}
+      href={hrefOf({ ...pageRef, tab })}
+    >
       {t.tabs[name]}
     </Button>
   );
   return (
     <span class="part-actions">
       {kind === "CronJob" ? link("logs", "monitoring") : [link("logs"), link("terminal")]}
-      {actions?.map(({ icon, label, run }) => (
+      {actions.map(({ icon, label, run }) => (
         <Button
           key={label}
           look="quiet"
@@ -140,8 +169,11 @@ function lifecycleActions(
   name: string,
   parts: readonly ApplicationService[],
 ): readonly ObjectAction[] {
-  const run = async (verb: "restart" | "stop" | "start") =>
-    trackOperation(application, verb, name, operations[verb](parts));
+  const run = async (verb: "restart" | "stop" | "start") => {
+    const text = t.operationProgress[verb](name);
+    const isRunning = running.peek().some((each) => each.key === applicationKey(application) && each.text === text);
+    if (verb !== "start" || !isRunning) trackOperation(application, verb, name, operations[verb](parts));
+  };
   const losesFiles = application.origin === "compose" && parts.some(({ pods }) => pods.some(hasForgetfulRuntime));
   const warning = losesFiles ? ` ${t.losesFiles}` : "";
   const start: ObjectAction = { icon: "resume", label: t.start, run: () => run("start") };

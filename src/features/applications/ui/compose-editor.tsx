@@ -11,7 +11,7 @@ import {
   Page,
   useAsyncAction,
 } from "#dashboard/browser/components/index.ts";
-import { navigationGuard, t, useAsyncResult } from "#dashboard/browser/state/index.ts";
+import { t, useAsyncResult, useUnsavedWork } from "#dashboard/browser/state/index.ts";
 import type { Risk } from "#features/releases/api/index.ts";
 import type { ComposeDeployPlan, ComposeSource, OpenedProject, ProjectRef } from "#features/compose/ui/index.ts";
 import { trackOperation } from "./actions.tsx";
@@ -64,7 +64,7 @@ function Editor({ projectRef, ...props }: EditorProps) {
   const { run, isBusy, error } = useAsyncAction();
   /** The text that the cluster has, or is deploying. */
   const [submitted, setSubmitted] = useState<ComposeSource | undefined>(undefined);
-  useLeaveWarning(textOf(source) !== textOf(submitted ?? opened?.stored ?? blank));
+  useUnsavedWork(textOf(source) !== textOf(submitted ?? opened?.stored ?? blank));
   const onLeave = useRef<(() => void) | undefined>(undefined);
   useEffect(() => () => onLeave.current?.(), []);
 
@@ -139,7 +139,7 @@ function Editor({ projectRef, ...props }: EditorProps) {
           onCancel={() => setPlan(undefined)}
         />
       )}
-      <form class="card form" onSubmit={submit} hidden={plan !== undefined}>
+      <form class="card form" data-tracked onSubmit={submit} hidden={plan !== undefined}>
         <FormField label={t.composeFile} hint={t.composeFileHint}>
           {(ids) => (
             <textarea
@@ -196,15 +196,6 @@ function Editor({ projectRef, ...props }: EditorProps) {
 
 const textOf = ({ file, variables }: ComposeSource): string =>
   variables === "" ? file : `${file}\n# .env\n${variables}`;
-
-function useLeaveWarning(isNeeded: boolean): void {
-  useEffect(() => {
-    navigationGuard.value = isNeeded ? () => confirm(t.discardPrompt) : undefined;
-    return () => {
-      navigationGuard.value = undefined;
-    };
-  }, [isNeeded]);
-}
 
 interface ReviewProps {
   readonly plan: ComposeDeployPlan;

@@ -57,8 +57,6 @@ export const applicationEnglish = {
   },
   operationFailed: (name: string, reason: string) => `The operation on ${name} did not succeed. ${reason}`,
   operationUnfinished: (name: string) => `The operation on ${name} has not finished in time. Its page shows the state.`,
-  rolloutStalled: "Its new pods did not become ready. The Summary tab shows why.",
-  operationSuperseded: "It was stopped or started in the meantime.",
   releaseStarted: (name: string) => `The deployment of ${name} has started. It continues if you close this tab.`,
   cancelRelease: "Cancel release",
   cancelReleasePrompt: (number: number) => `Cancel release ${number}?`,

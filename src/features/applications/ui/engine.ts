@@ -3,7 +3,7 @@
  * that it imports stay out of the dashboard's initial download.
  */
 import type { Application } from "#api/application/index.ts";
-import { resourceReferences } from "#api/client/index.ts";
+import { ensureNamespace, resourceReferences } from "#api/client/index.ts";
 import {
   changeStoredVariables,
   composeApplicationOf,
@@ -45,7 +45,10 @@ export function releaseOperationsOf(origin: string, projectHandle: ProjectHandle
     cancel: () => cancelReleases(application),
     readVariables: () => readStoredVariables(handle),
     changeVariables: (changes: Parameters<typeof changeStoredVariables>[1]) => changeStoredVariables(handle, changes),
-    create: (settings: Application) => createApplication(handle, settings, {}),
+    async create(settings: Application) {
+      await ensureNamespace(handle);
+      await createApplication(handle, settings, {});
+    },
     remove: () => (isCompose ? removeProject(handle) : removeApplication(handle)),
   };
 }

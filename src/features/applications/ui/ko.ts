@@ -59,8 +59,6 @@ export const applicationKorean: typeof applicationEnglish = {
   operationFailed: (name, reason) => `${name} 작업이 성공하지 못했습니다. ${reason}`,
   operationUnfinished: (name) =>
     `${name} 작업이 제한 시간 안에 끝나지 않았습니다. 애플리케이션 페이지에서 상태를 확인하세요.`,
-  rolloutStalled: "새 파드가 준비되지 않았습니다. 요약 탭에서 원인을 확인하세요.",
-  operationSuperseded: "그사이에 중지되거나 시작되었습니다.",
   releaseStarted: (name) => `${name} 배포를 시작했습니다. 이 탭을 닫아도 계속 진행됩니다.`,
   cancelRelease: "릴리스 취소",
   cancelReleasePrompt: (number) => `${number}번 릴리스를 취소할까요?`,

@@ -9,7 +9,7 @@ import {
   StatusBadge,
   useFilteredRows,
 } from "#dashboard/browser/components/index.ts";
-import { hrefOf, namespace, t } from "#dashboard/browser/state/index.ts";
+import { deployPermission, hrefOf, namespace, t } from "#dashboard/browser/state/index.ts";
 import { publishedAddressesOf } from "./model/addresses.ts";
 import { type Application, applicationKey, statusSummaryOf } from "./model/applications.ts";
 import {
@@ -28,7 +28,12 @@ export function Applications() {
   const actions = (
     <>
       <FilterInput />
-      <Button look="primary" icon="create" href={hrefOf({ page: "feature", name: "compose" })}>
+      <Button
+        look="primary"
+        icon="create"
+        needs={deployPermission()}
+        href={hrefOf({ page: "feature", name: "compose" })}
+      >
         {t.pasteCompose}
       </Button>
     </>

@@ -1,7 +1,5 @@
 /** Loads the engine and connects it to the cluster. */
-import type { Transport } from "#api/client/index.ts";
-import { ApiError } from "#api/index.ts";
-import { clock, request, showToast } from "#dashboard/browser/state/index.ts";
+import { clock, showToast, transport } from "#dashboard/browser/state/index.ts";
 import type { ProjectHandle } from "#features/compose/api/index.ts";
 import type * as Engine from "./engine.ts";
 import type { ApplicationId } from "./model/applications.ts";
@@ -38,14 +36,3 @@ export async function loadReleaseOperations(
   const { releaseOperationsOf, handleOf } = await loadCompose();
   return releaseOperationsOf(origin, handleOf({ project, namespace, report, warn: (text) => showToast(text, "busy") }));
 }
-
-const transport: Transport = async (sent) => {
-  const { pathname, search } = new URL(sent.url);
-  const text = await sent.text();
-  const contentType = sent.headers.get("content-type") ?? "application/json";
-  const body: unknown = text === "" ? undefined : JSON.parse(text);
-  return request(pathname + search, { method: sent.method, contentType, body }).catch((error: unknown) => {
-    if (error instanceof ApiError) return Response.json(error.status, { status: error.code });
-    throw error;
-  });
-};

@@ -1,6 +1,6 @@
 /** Connects the monitoring history to applications: their Monitoring tabs, and a timeline that links to those tabs. */
 import { useMemo } from "preact/hooks";
-import { controllerOf, type KubeObject } from "#api/index.ts";
+import { keyOf } from "#api/index.ts";
 import type { ProblemObject } from "#api/problems/index.ts";
 import {
   Button,
@@ -23,7 +23,7 @@ import {
   useObjects,
 } from "#dashboard/browser/state/index.ts";
 import { formatRoute, type PageRef, wellKnownResources } from "#dashboard/model/index.ts";
-import type { TimelineEntry } from "#features/monitoring/api/index.ts";
+import { historyOwnerOf, type TimelineEntry } from "#features/monitoring/api/index.ts";
 import {
   entryKeyOf,
   entrySearchText,
@@ -39,7 +39,7 @@ import {
   useTimeline,
   workloadOf,
 } from "#features/monitoring/ui/index.ts";
-import { type ApplicationId, applicationKey, partFinder } from "./model/applications.ts";
+import { type ApplicationId, applicationKey, isRunOfCronJob, partFinder } from "./model/applications.ts";
 import { type GatewayRoute, type WorkloadSubject, workloadSubjectOf } from "./model/subjects.ts";
 import { hasSettled, workloadResources } from "./state.ts";
 
@@ -50,7 +50,16 @@ export function ApplicationMonitoring({ application }: { readonly application: A
   );
   if (own === undefined) return <Loading />;
   const others = [...new Set([`Application/${name}`, ...own.flatMap((each) => each.others)])];
-  return <Monitoring subject={{ namespace, workloads: own.flatMap(({ workloads }) => workloads).sort(), others }} />;
+  return (
+    <Monitoring
+      subject={{
+        namespace,
+        workloads: own.flatMap(({ workloads }) => workloads).sort(),
+        others,
+        owners: own[0]?.owners,
+      }}
+    />
+  );
 }
 
 export function ObjectMonitoring({ object }: { readonly object: ProblemObject }) {
@@ -155,7 +164,7 @@ function entryHref(entry: TimelineEntry, subjects: readonly WorkloadSubject[]): 
     filter: "",
     range: rangeAround(entry),
     entry: entryKeyOf(entry),
-    workload: id && (isShared ? workloadOf(subject, object) : subject.workloads[0]),
+    workload: id && (workloadOf(subject, object) ?? (isShared ? undefined : subject.workloads[0])),
   });
 }
 
@@ -171,19 +180,19 @@ function useWorkloadSubjects(namespace: string): readonly WorkloadSubject[] | un
     const resource = resourceForKind({ kind, apiVersion: "gateway.networking.k8s.io/v1" });
     return useList<GatewayRoute>(resource && resourceListPath(resource, { namespace }));
   });
-  const lists = [...workloads, services, ingresses, ...routes];
+  const pods = useObjects(wellKnownResources.pods, { namespace });
+  const lists = [...workloads, pods, services, ingresses, ...routes];
   return useMemo(() => {
     if (!lists.every(hasSettled)) return undefined;
-    const partOf = partFinder({ pods: [], nodes: [], services: services.items, ingresses: ingresses.items });
-    const gatewayRoutes = routes.flatMap(({ items }) => items);
-    return workloadResources.flatMap((resource, index) =>
-      workloads[index]!.items.filter((each) => !isScheduledJob(each)).map((each) =>
-        workloadSubjectOf(partOf(resource, each), gatewayRoutes),
-      ),
+    const all = workloadResources.flatMap((resource, at) =>
+      workloads[at]!.items.map((each) => [resource, each] as const),
     );
+    const objects = { workloads: all, pods: pods.items, services: services.items, ingresses: ingresses.items };
+    const partOf = partFinder({ ...objects, nodes: [] });
+    const gatewayRoutes = routes.flatMap(({ items }) => items);
+    const owners = new Map(pods.items.map((pod) => [keyOf(pod), historyOwnerOf(pod)]));
+    return all
+      .filter(([, workload]) => !isRunOfCronJob(workload))
+      .map(([resource, workload]) => workloadSubjectOf(partOf(resource, workload), gatewayRoutes, owners));
   }, lists);
 }
-
-/** Its history is kept under its CronJob. */
-const isScheduledJob = (workload: KubeObject) =>
-  controllerOf(workload)?.kind === "CronJob" && /-\d{8}$/.test(workload.metadata.name!);

@@ -4,7 +4,7 @@ import { EmptyState, Icon, lazy, Loading, Page } from "#dashboard/browser/compon
 import { Logs } from "#dashboard/browser/object/index.ts";
 import { hrefOf, isViewingHistory, t } from "#dashboard/browser/state/index.ts";
 import { type FeaturePageRef, isNamespace, type TabName } from "#dashboard/model/index.ts";
-import { ApplicationActions, OperationProgress } from "./actions.tsx";
+import { ApplicationActions, mayChange, OperationProgress } from "./actions.tsx";
 import { StoredProject } from "./compose-editor.tsx";
 import { type ApplicationId, applicationKey, applicationOrigins, statusSummaryOf } from "./model/applications.ts";
 import { MissingDataNotice, applicationHref, applicationOriginLabels, StatusSummaryBadge } from "./shared.tsx";
@@ -43,7 +43,8 @@ function Named({ id, wanted }: { readonly id: ApplicationId; readonly wanted: Ta
     () => ({ ...found.pods, items: application?.parts.flatMap((part) => part.pods) ?? [] }),
     [application, found.pods],
   );
-  const tabs: readonly TabName[] = isViewingHistory.value ? ["summary", "monitoring"] : tabsByOrigin[id.origin];
+  const offered = tabsByOrigin[id.origin].filter((each) => each !== "yaml" || mayChange(id) !== false);
+  const tabs: readonly TabName[] = isViewingHistory.value ? ["summary", "monitoring"] : offered;
   const tab = tabs.includes(wanted) ? wanted : "summary";
   const above = [
     <a href={hrefOf({ page: "feature", name: "applications" })}>{t.applications}</a>,

@@ -12,7 +12,7 @@ import {
   StatusBadge,
   useAsyncAction,
 } from "#dashboard/browser/components/index.ts";
-import { type AsyncResult, isAllowed, t, useAsyncResult } from "#dashboard/browser/state/index.ts";
+import { t, useAsyncResult } from "#dashboard/browser/state/index.ts";
 import { abbreviateDigests } from "#dashboard/model/index.ts";
 import {
   hiddenValue,
@@ -22,7 +22,7 @@ import {
   type RollbackOptions,
   shortCommit,
 } from "#features/releases/api/index.ts";
-import { RiskChecklist, trackOperation } from "./actions.tsx";
+import { mayChange, RiskChecklist, trackOperation } from "./actions.tsx";
 import { loadReleaseOperations } from "./load-engine.ts";
 import { type ApplicationId, applicationKey } from "./model/applications.ts";
 
@@ -37,11 +37,10 @@ const tones = {
 
 export function Releases({ id }: { readonly id: ApplicationId }) {
   const history = useAsyncResult(applicationKey(id), async () => (await loadReleaseOperations(id)).readHistory(), 2000);
-  const mayEdit = useMayEdit(id);
+  const mayEdit = mayChange(id);
   const { run, isBusy } = useAsyncAction();
-  const error = history.error ?? mayEdit.error;
-  if (history.value === undefined || mayEdit.value === undefined)
-    return error ? <ErrorNotice error={error} /> : <Loading />;
+  const { error } = history;
+  if (history.value === undefined || mayEdit === undefined) return error ? <ErrorNotice error={error} /> : <Loading />;
   if (history.value.length === 0) return <EmptyState>{t.noReleases}</EmptyState>;
   return (
     <>
@@ -57,7 +56,7 @@ export function Releases({ id }: { readonly id: ApplicationId }) {
               ) : release.status === "Deploying" ? (
                 <CancelButton id={id} number={release.number} />
               ) : (
-                mayEdit.value && (
+                mayEdit && (
                   <Button
                     icon="rollback"
                     isDisabled={isBusy}
@@ -80,9 +79,6 @@ export function Releases({ id }: { readonly id: ApplicationId }) {
   );
 }
 
-const useMayEdit = ({ namespace }: ApplicationId): AsyncResult<boolean> =>
-  useAsyncResult(namespace, () => isAllowed({ namespace, verb: "patch", group: "apps", resource: "deployments" }));
-
 function CancelButton({ id, number }: { readonly id: ApplicationId; readonly number: number }) {
   const act = async () => {
     const operations = await loadReleaseOperations(id);
@@ -99,7 +95,7 @@ function CancelButton({ id, number }: { readonly id: ApplicationId; readonly num
       isDangerous: true,
       act,
     });
-  return useMayEdit(id).value ? (
+  return mayChange(id) ? (
     <Button icon="close" onClick={ask}>
       {t.cancelRelease}
     </Button>
@@ -198,13 +194,15 @@ export function CurrentRelease({ id }: { readonly id: ApplicationId }) {
           {release.status === "Deploying" && <CancelButton id={id} number={release.number} />}
           {drift?.length ? (
             <>
-              <Button
-                icon="rollback"
-                isDisabled={isBusy}
-                onClick={() => run(() => runWithToast(reviewRollback(id, { number: release.number })))}
-              >
-                {t.revertDrift}
-              </Button>
+              {mayChange(id) && (
+                <Button
+                  icon="rollback"
+                  isDisabled={isBusy}
+                  onClick={() => run(() => runWithToast(reviewRollback(id, { number: release.number })))}
+                >
+                  {t.revertDrift}
+                </Button>
+              )}
               <details open>
                 <summary>{t.releaseDrift(drift.length)}</summary>
                 <Changes changes={drift} />

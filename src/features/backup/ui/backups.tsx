@@ -12,7 +12,7 @@ import {
   StatusBadge,
   Table,
 } from "#dashboard/browser/components/index.ts";
-import { hrefOf, isViewingHistory, request, t, useList } from "#dashboard/browser/state/index.ts";
+import { kubunPermission, hrefOf, isViewingHistory, request, t, useList } from "#dashboard/browser/state/index.ts";
 import type { StatusTone } from "#dashboard/model/index.ts";
 import { formatBinaryBytes } from "#lib/base/index.ts";
 import {
@@ -53,12 +53,21 @@ export function Backups() {
   const actions = !isViewingHistory.value && (
     <>
       {backups.items.some(({ status }) => status?.volumes?.length) && (
-        <Button icon="rollback" href={hrefOf({ page: "feature", name: "volumes" })}>
+        <Button
+          icon="rollback"
+          needs={kubunPermission("create", "restores")}
+          href={hrefOf({ page: "feature", name: "volumes" })}
+        >
           {t.restoreFromBackup}
         </Button>
       )}
       {needsSetup && (
-        <Button look="primary" icon="create" href={hrefOf({ page: "feature", name: "backups", path: ["setup"] })}>
+        <Button
+          look="primary"
+          icon="create"
+          needs={kubunPermission("create", "backupschedules")}
+          href={hrefOf({ page: "feature", name: "backups", path: ["setup"] })}
+        >
           {t.setUpBackups}
         </Button>
       )}
@@ -82,7 +91,13 @@ export function Backups() {
           empty={t.noBackups}
           actionsOf={(schedule) =>
             !isViewingHistory.value && (
-              <Button look="quiet" icon="storage" label={t.backUpNow} onClick={() => askToBackUp(schedule)} />
+              <Button
+                look="quiet"
+                icon="storage"
+                label={t.backUpNow}
+                needs={kubunPermission("create", "backups")}
+                onClick={() => askToBackUp(schedule)}
+              />
             )
           }
         />
@@ -99,7 +114,13 @@ export function Backups() {
             !isViewingHistory.value &&
             isBackupFinished(backup) &&
             !isVerificationPending(backup) && (
-              <Button look="quiet" icon="check" label={t.verify} onClick={() => askToVerify(backup)} />
+              <Button
+                look="quiet"
+                icon="check"
+                label={t.verify}
+                needs={kubunPermission("patch", "backups")}
+                onClick={() => askToVerify(backup)}
+              />
             )
           }
         />

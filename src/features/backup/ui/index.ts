@@ -1,5 +1,5 @@
 import { type FeaturePage, lazy } from "#dashboard/browser/components/index.ts";
-import { t } from "#dashboard/browser/state/index.ts";
+import { kubunPermission, t } from "#dashboard/browser/state/index.ts";
 
 export const backupPages: readonly FeaturePage[] = [
   {
@@ -7,6 +7,7 @@ export const backupPages: readonly FeaturePage[] = [
     section: "storage",
     title: () => t.backups,
     icon: "history",
+    needs: kubunPermission("list", "backups"),
     Content: lazy(async () => (await import("./backups.tsx")).Backups),
     Item: lazy(async () => (await import("./setup.tsx")).BackupSetupPage),
   },

@@ -13,7 +13,7 @@ import {
   showConfirmation,
   useAsyncAction,
 } from "#dashboard/browser/components/index.ts";
-import { clock, isViewingHistory, t, useList, useObjects } from "#dashboard/browser/state/index.ts";
+import { clock, isViewingHistory, t, transport, useList, useObjects } from "#dashboard/browser/state/index.ts";
 import { type FeaturePageRef, wellKnownResources } from "#dashboard/model/index.ts";
 import {
   compareBackups,
@@ -27,7 +27,6 @@ import { backupProblemSources } from "../problems/state.ts";
 import type * as Engine from "./backup-engine.ts";
 import { BackupOutcome } from "./outcome.tsx";
 import { TargetFields, targetFromForm, verbatim } from "./target-fields.tsx";
-import { transport } from "./transport.ts";
 
 /** Defined by scripts/dashboard.ts. The playground loads the engine as a chunk instead. */
 declare const BACKUP_ENGINE: string | undefined;

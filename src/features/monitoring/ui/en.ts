@@ -19,6 +19,7 @@ export const monitoringEnglish = {
     alert: "Alert",
     gap: "Gap",
   },
+  alertResolved: "Alert resolved",
   ongoing: "ongoing",
   until: (time: string) => `until ${time}`,
   cleared: (time: string, duration: string) => `cleared ${time} (reported for ${duration})`,

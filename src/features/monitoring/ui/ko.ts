@@ -21,6 +21,7 @@ export const monitoringKorean: typeof monitoringEnglish = {
     alert: "알림",
     gap: "기록 없음",
   },
+  alertResolved: "알림 해소",
   ongoing: "진행 중",
   until: (time) => `${time}까지`,
   cleared: (time, duration) => `${time}에 해제됨 (${duration} 동안 보고됨)`,

@@ -1,19 +1,16 @@
 /** The logs in a range, including those of deleted pods, one page at a time. */
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { Button, Card, FilterInput, LogText, Select } from "#dashboard/browser/components/index.ts";
-import { clock, language, replaceRoute, request, route, t, useAsyncResult } from "#dashboard/browser/state/index.ts";
-import { escapeRegExp, logSourceLabels, printableLogText } from "#dashboard/model/index.ts";
-import { linesOf, sleep } from "#lib/base/index.ts";
-import { logHistoryPath, type LogHistoryQuery, type LogRecord, type TimelineEntry } from "../api/index.ts";
+import { clock, language, replaceRoute, route, t, useAsyncResult } from "#dashboard/browser/state/index.ts";
+import { logSourceLabels, printableLogText } from "#dashboard/model/index.ts";
+import { sleep } from "#lib/base/index.ts";
+import { logHistoryPath, type LogHistoryQuery, type TimelineEntry } from "../api/index.ts";
+import { pageLines, patternOf, readPage } from "./log-pages.ts";
 import { collapseRepeats, sourceOf, type TimedRecord } from "./model/log-rows.ts";
 import type { TimeRange } from "./model/range.ts";
 import { kindAndName, type MonitoringSubject } from "./model/subject.ts";
 import { formatSecond, HistoryPlaceholder, UnavailableNodes } from "./shared.tsx";
 
-const pageLines = 1000;
-/** `tailLines` does not limit exits and gaps. */
-const pageRecordsMax = 2 * pageLines;
-const recordLengthMax = 8 << 20;
 const typingPauseMs = 300;
 /** The time of a timeline entry is only this close to the lines that explain it. */
 const focusMarginMs = 2000;
@@ -50,7 +47,7 @@ export function LogHistory({
     untilMs: position === "firstCrash" && crash ? Date.parse(crash.time) + 1000 : range.untilMs,
     namespace,
     objects,
-    grep: filter ? `(?i)${escapeRegExp(filter)}` : undefined,
+    grep: filter ? patternOf(filter) : undefined,
     tailLines: position === "firstLines" ? undefined : pageLines,
   };
   const isFocused = focusMs !== undefined && visit === 0 && !filter;
@@ -95,7 +92,10 @@ interface LogPagesProps {
 function LogPages({ first, focusMs, filter }: LogPagesProps) {
   const [query, setQuery] = useState(first);
   const isTail = query.tailLines !== undefined;
-  const { value: page, error } = useAsyncResult(logHistoryPath(query), (signal) => readPage(query, signal));
+  const { value: page, error } = useAsyncResult(logHistoryPath(query), async (signal) => {
+    if (query.grep) await sleep(clock, typingPauseMs);
+    return readPage(query, signal);
+  });
   const lines = useMemo(() => page && <LogRecords records={page.records} filter={filter} />, [page]);
   const scroller = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => {
@@ -179,31 +179,5 @@ function describeRecord(record: TimedRecord): { readonly text: string; readonly 
       return { text: t.containerExited(record.exitCode, record.reason), tone: record.exitCode === 0 ? "idle" : "bad" };
     case "gap":
       return { text: t.logGap(record.node, formatSecond(Date.parse(record.endTime)), record.reason), tone: "busy" };
-  }
-}
-
-/** Without `tailLines`, it disconnects after one page, which ends the search on the nodes. */
-async function readPage(query: LogHistoryQuery, signal: AbortSignal) {
-  if (query.grep) await sleep(clock, typingPauseMs);
-  const { body } = await request(logHistoryPath(query), { signal });
-  const all: LogRecord[] = [];
-  for await (const line of linesOf(chunksOf(body!), recordLengthMax)) {
-    if (line !== "") all.push(JSON.parse(line) as LogRecord);
-    if (query.tailLines === undefined && all.length === pageLines) break;
-  }
-  return {
-    records: all.filter((record) => record.type !== "unavailable").slice(-pageRecordsMax),
-    unavailable: all.filter((record) => record.type === "unavailable"),
-    isFull: all.length >= pageLines,
-  };
-}
-
-/** Safari cannot iterate over a stream. */
-async function* chunksOf(stream: ReadableStream<Uint8Array>) {
-  const reader = stream.getReader();
-  try {
-    for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value;
-  } finally {
-    await reader.cancel();
   }
 }

@@ -70,7 +70,7 @@ export function TimelineList({ entries, hrefOf, ...list }: TimelineListProps) {
         return (
           <>
             {href ? <a href={href}>{time}</a> : <span class="muted">{time}</span>}
-            <StatusBadge tone={tone}>{t.entryTypes[entry.type]}</StatusBadge>
+            <StatusBadge tone={tone}>{labelOf(entry)}</StatusBadge>
             <div>
               <p>
                 <strong>{name}</strong> <span class="muted">{facts.filter(Boolean).join(" · ")}</span>
@@ -91,10 +91,13 @@ export function TimelineList({ entries, hrefOf, ...list }: TimelineListProps) {
   );
 }
 
+const labelOf = (entry: TimelineEntry): string =>
+  entry.type === "alert" && entry.isResolved ? t.alertResolved : t.entryTypes[entry.type];
+
 /** Returns what the filter searches. */
 export function entrySearchText(entry: TimelineEntry): string {
   const { effect, text, detail } = describeEntry(entry);
-  return [t.entryTypes[entry.type], ...Object.values(entry.object), effect, text, detail].join(" ").toLowerCase();
+  return [labelOf(entry), ...Object.values(entry.object), effect, text, detail].join(" ").toLowerCase();
 }
 
 function describeEnd(entry: TimelineEntry): string | undefined {

@@ -1,3 +1,4 @@
+import { usersPath } from "#api/kubun/index.ts";
 import { type FeaturePage, lazy } from "#dashboard/browser/components/index.ts";
 import { t } from "#dashboard/browser/state/index.ts";
 
@@ -7,6 +8,7 @@ export const userPages: readonly FeaturePage[] = [
     section: "cluster",
     title: () => t.users,
     icon: "users",
+    needs: { verb: "get", path: usersPath },
     Content: lazy(async () => (await import("./users.tsx")).Users),
   },
 ];

@@ -41,7 +41,13 @@ export function Users() {
           actionsOf={({ name, status }) =>
             !isViewingHistory.value &&
             status !== "revoked" && (
-              <Button look="quiet" icon="cordon" label={t.revoke} onClick={() => askToRevoke(name)} />
+              <Button
+                look="quiet"
+                icon="cordon"
+                needs={{ verb: "delete", path: usersPath }}
+                label={t.revoke}
+                onClick={() => askToRevoke(name)}
+              />
             )
           }
         />

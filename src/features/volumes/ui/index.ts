@@ -7,7 +7,10 @@ export const volumePages: readonly FeaturePage[] = [
     section: "storage",
     title: () => t.localVolumes,
     icon: "storage",
+    needs: { verb: "list", resource: "persistentvolumes" },
     Content: lazy(async () => (await import("./volumes.tsx")).Volumes),
     Item: lazy(async () => (await import("./restore.tsx")).RestoreVolumePage),
   },
 ];
+
+export { askToUndelete } from "./undelete/ask.ts";

@@ -12,7 +12,7 @@ import {
   StatusBadge,
   Table,
 } from "#dashboard/browser/components/index.ts";
-import { isViewingHistory, t, useList, useObjects } from "#dashboard/browser/state/index.ts";
+import { kubunPermission, isViewingHistory, t, useList, useObjects } from "#dashboard/browser/state/index.ts";
 import { type StatusTone, wellKnownResources } from "#dashboard/model/index.ts";
 import { formerClaimsOf } from "../api/former-claims.ts";
 import { type DeletionRow, deletionRowsOf } from "../api/undelete/rows.ts";
@@ -53,7 +53,13 @@ export function RecentlyDeleted({ rows }: { readonly rows: readonly DeletionRow[
         actionsOf={(row) =>
           !isViewingHistory.value &&
           tones[row.state] !== "bad" && (
-            <Button look="quiet" icon="rollback" label={t.undelete} onClick={() => askToUndelete(row)} />
+            <Button
+              look="quiet"
+              icon="rollback"
+              label={t.undelete}
+              needs={kubunPermission("patch", "deletedclaims")}
+              onClick={() => askToUndelete(row)}
+            />
           )
         }
       />

@@ -14,7 +14,7 @@ import {
   StatusBadge,
   Table,
 } from "#dashboard/browser/components/index.ts";
-import { hrefOf, isViewingHistory, request, t, useList } from "#dashboard/browser/state/index.ts";
+import { kubunPermission, hrefOf, isViewingHistory, request, t, useList } from "#dashboard/browser/state/index.ts";
 import { quantityToNumber, type StatusTone } from "#dashboard/model/index.ts";
 import { type BackupRule, excludeFromBackupLabel, newBackupRule } from "#features/backup/api/index.ts";
 import { backupProblemSources } from "#features/backup/problems/index.ts";
@@ -127,17 +127,25 @@ export function Volumes() {
                 look="quiet"
                 icon="rollback"
                 label={t.restoreFromBackup}
+                needs={kubunPermission("create", "restores")}
                 href={hrefOf({ page: "feature", name: "volumes", path: row.claim!.split("/") })}
               />
             )}
             {row.state === "Present" && (
-              <Button look="quiet" icon="nodes" label={t.move} onClick={() => askToMove(row)} />
+              <Button
+                look="quiet"
+                icon="nodes"
+                label={t.move}
+                needs={kubunPermission("create", "volumemoves")}
+                onClick={() => askToMove(row)}
+              />
             )}
             {row.backup && row.backup !== "Included" && row.state !== "Block" && (
               <Button
                 look="quiet"
                 icon="check"
                 label={t.includeInBackups}
+                needs={kubunPermission("patch", "backuprules")}
                 onClick={() => askToDecide(row, "Include")}
               />
             )}
@@ -146,6 +154,7 @@ export function Volumes() {
                 look="quiet"
                 icon="close"
                 label={t.excludeFromBackups}
+                needs={kubunPermission("patch", "backuprules")}
                 onClick={() => askToDecide(row, "Exclude")}
               />
             )}

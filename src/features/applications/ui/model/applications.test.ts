@@ -66,6 +66,16 @@ const find = (objects: Partial<ApplicationObjects>) =>
   applicationsOf({ workloads: [], pods: [], services: [], ingresses: [], nodes, releases: [], ...objects });
 const partOf = (objects: Partial<ApplicationObjects>) => find(objects)[0]!.parts[0]!;
 
+test("a CronJob's pods are found by owner, whatever their Job is called", () => {
+  const jobs = [object("by-hand", ownedBy("CronJob", "report")), object("report-29999999", {})];
+  const pods = jobs.map(({ metadata: { name } }) => object<Pod>(`${name}-pod`, ownedBy("Job", name!)));
+  const workloads = [
+    [wellKnownResources.cronJobs, object("report", compose)] as const,
+    ...jobs.map((job) => [wellKnownResources.jobs, job] as const),
+  ];
+  expect(partOf({ workloads, pods }).pods).toEqual([pods[0]!]);
+});
+
 test("workloads are grouped by managing tool, namespace and name", () => {
   const workloads = [
     object("db", compose),

@@ -109,7 +109,7 @@ export function applicationsOf(objects: ApplicationObjects): readonly Applicatio
   const partOf = partFinder(objects);
   for (const [resource, workload] of sortedBy(objects.workloads, ([, { metadata }]) => metadata.name)) {
     const id = applicationIdOf(workload);
-    if (id) add(id).parts.push(partOf(resource, workload));
+    if (id && !isRunOfCronJob(workload)) add(id).parts.push(partOf(resource, workload));
   }
   for (const { metadata } of objects.releases) {
     const name = metadata.labels?.["name"];
@@ -118,13 +118,20 @@ export function applicationsOf(objects: ApplicationObjects): readonly Applicatio
   return sortedBy([...applications.values()], applicationKey);
 }
 
+export const isRunOfCronJob = (workload: KubeObject): boolean => controllerOf(workload)?.kind === "CronJob";
+
 export function partFinder({
   pods,
   services,
   ingresses,
   routeReports = [],
   nodes = [],
-}: Omit<ApplicationObjects, "workloads" | "releases">) {
+  workloads,
+}: Omit<ApplicationObjects, "releases">) {
+  const jobs = workloads.flatMap(([{ kind }, workload]) =>
+    kind === "Job" && isRunOfCronJob(workload) ? [workload] : [],
+  );
+  const jobsByOwner = Map.groupBy(jobs, (job) => controllerOf(job)!.uid as string | undefined);
   const namespaceOf = ({ metadata }: KubeObject) => metadata.namespace;
   const servicesIn = Map.groupBy(services, namespaceOf);
   const ingressesIn = Map.groupBy(ingresses, namespaceOf);
@@ -136,10 +143,9 @@ export function partFinder({
   const silentNodes = nodes.filter(isNodeSilent).map(({ metadata }) => metadata.name);
   return (resource: Resource, workload: Workload): ApplicationService => {
     const { namespace, name = "" } = workload.metadata;
-    const own =
-      resource.kind === "CronJob"
-        ? podsOfCronJob(pods, workload)
-        : (podsByWorkload.get(`${namespace}/${resource.kind}/${name}`) ?? []);
+    const runs = jobsByOwner.get(workload.metadata.uid) ?? [];
+    const owners = [`${resource.kind}/${name}`, ...runs.map(({ metadata }) => `Job/${metadata.name}`)];
+    const own = owners.flatMap((owner) => podsByWorkload.get(`${namespace}/${owner}`) ?? []);
     const stranded = own.filter((pod) => isStranded(pod, silentNodes));
     const selecting = (servicesIn.get(namespace) ?? []).filter(({ spec }) => {
       const selector = selectorFromLabels(spec?.selector);
@@ -161,13 +167,6 @@ const isTaken = ({ ingress, host, path }: ApplicationRoute, reports: readonly Ro
     .some(({ reason, subject, message }) =>
       reason === "HostConflict" ? message.includes(` ${host} `) : reason === "PathConflict" && subject === host + path,
     );
-
-/** A CronJob's pods belong to Jobs, which are named after the CronJob and a time in minutes. */
-function podsOfCronJob(pods: readonly Pod[], { metadata: { name, namespace } }: Workload): readonly Pod[] {
-  return pods.filter(
-    (pod) => pod.metadata.namespace === namespace && /^(.+)-\d{8}$/.exec(controllerOf(pod)?.name ?? "")?.[1] === name,
-  );
-}
 
 /** A pod that waits for a readiness gate has the same conditions as a pod on a dead node. */
 const isStranded = (pod: Pod, silentNodes: readonly string[]): boolean =>

@@ -1,6 +1,7 @@
 /** Finds the objects whose history belongs to a workload. */
 import type { NamespacedObject } from "#api/index.ts";
 import type { StatefulSet } from "#api/types/apps.v1.ts";
+import { historyOwnerOf } from "#features/monitoring/api/index.ts";
 import type { MonitoringSubject } from "#features/monitoring/ui/model/subject.ts";
 import { type ApplicationId, applicationIdOf, type ApplicationService } from "./applications.ts";
 import { claimNamesOf } from "./volumes.ts";
@@ -16,7 +17,11 @@ export interface GatewayRoute extends NamespacedObject {
 
 const statefulClaimsMax = 32;
 
-export function workloadSubjectOf(part: ApplicationService, gatewayRoutes: readonly GatewayRoute[]): WorkloadSubject {
+export function workloadSubjectOf(
+  part: ApplicationService,
+  gatewayRoutes: readonly GatewayRoute[],
+  owners?: MonitoringSubject["owners"],
+): WorkloadSubject {
   const { resource, workload, services, routes } = part;
   const { namespace = "", name } = workload.metadata;
   const application = applicationIdOf(workload);
@@ -36,5 +41,7 @@ export function workloadSubjectOf(part: ApplicationService, gatewayRoutes: reado
     ...gatewayRoutes.filter(leadsHere).map(({ kind, metadata }) => `${kind}/${metadata.name}`),
     ...[...claimNamesOf(part), ...claims].map((each) => `PersistentVolumeClaim/${each}`),
   ];
-  return { namespace, application, workloads: [`${resource.kind}/${name}`], others };
+  // A Job that was created by hand from a CronJob has a history of its own.
+  const workloads = [...new Set([`${resource.kind}/${name}`, ...part.pods.map(historyOwnerOf)])];
+  return { namespace, application, workloads, others, owners };
 }

@@ -45,6 +45,8 @@ export interface LoadRequest {
   /** Defaults to `COMPOSE_PROJECT_NAME`, then the `name` key, then the directory name. */
   readonly name?: string | undefined;
   readonly profiles?: readonly string[];
+  /** The cluster stores the file and its variables, so all users deploy the same. */
+  readonly isPasted?: boolean;
   /** Services to enable regardless of their profiles. */
   readonly services?: readonly string[];
   /** Uses the local value where a stored variable is not allowed, instead of failing. Never deploy such a project. */
@@ -101,7 +103,7 @@ export function loadProject(request: LoadRequest): LoadedProject {
     : (localEnvironment["COMPOSE_PROFILES"]?.split(",") ?? []);
   const { project: selected, disabled } = selectServices(whole, profiles, request.services ?? []);
   const { origins } = loader;
-  for (const warning of describeLocalDifferences(origins)) notes.warn([], warning);
+  for (const warning of request.isPasted ? [] : describeLocalDifferences(origins)) notes.warn([], warning);
   const dotenv = { path: join(directory, ".env"), stored: origins.stored };
   for (const use of findImplicitUses(selected, scope)) loader.rejectMisuse(use.name, use.at, notes);
   const project = withEnvironment(selected, {

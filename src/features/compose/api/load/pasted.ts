@@ -33,6 +33,7 @@ function requestOf({ file, variables, name }: PastedProject, stored: StringMappi
     paths: [path],
     directory,
     name,
+    isPasted: true,
     ...readVariables(files, { shell: {}, stored }, { paths: [], directory }),
   };
 }

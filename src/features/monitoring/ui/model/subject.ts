@@ -9,6 +9,8 @@ export interface MonitoringSubject {
   readonly workloads: readonly string[];
   /** Its application, routes, Services and claims, or the node. */
   readonly others: readonly string[];
+  /** The workloads of the pods that still exist, by `namespace/name`. */
+  readonly owners?: ReadonlyMap<string, string> | undefined;
 }
 
 interface Named {
@@ -32,8 +34,10 @@ const suffixes = {
   "CronJob Pod": `\\d{8}-${generated}{5}`,
 };
 
-/** Returns the workload that is `object` or created it. It goes by names, because the object may be long gone. */
-export function workloadOf({ workloads }: MonitoringSubject, object: Named): string | undefined {
+/** Returns the workload that is `object` or created it. Only the name is left of an object that is gone. */
+export function workloadOf({ namespace, workloads, owners }: MonitoringSubject, object: Named): string | undefined {
+  const owner = object.kind === "Pod" ? owners?.get(`${namespace}/${object.name}`) : undefined;
+  if (owner) return workloads.find((workload) => workload === owner);
   return workloads.find((workload) => {
     if (workload === kindAndName(object)) return true;
     const [kind, name = ""] = workload.split("/");

@@ -1,15 +1,12 @@
 /** Plans what `agent undelete` would do, and shows it for confirmation. */
 import { showConfirmation } from "#dashboard/browser/components/index.ts";
-import { showToast, t } from "#dashboard/browser/state/index.ts";
+import { type DeletedObject, showToast, t } from "#dashboard/browser/state/index.ts";
 import type { UndeleteContext } from "../../api/undelete/context.ts";
 import { reviewClaim } from "./claim.tsx";
 import { reviewNamespace } from "./namespace.tsx";
 import { openUndeleteSession } from "./session.ts";
 
-export interface UndeleteTarget {
-  readonly kind: "PersistentVolumeClaim" | "Namespace";
-  readonly name: string;
-  readonly namespace?: string;
+export interface UndeleteTarget extends DeletedObject {
   /** The deletion to undo. Defaults to the latest of that name. */
   readonly id?: string;
 }

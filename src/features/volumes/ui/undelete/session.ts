@@ -1,7 +1,6 @@
 /** Loads the engine, and connects it to the cluster as the signed-in user. */
 import type { showConfirmation } from "#dashboard/browser/components/index.ts";
-import { clock, t } from "#dashboard/browser/state/index.ts";
-import { transport } from "#features/backup/ui/transport.ts";
+import { clock, t, transport } from "#dashboard/browser/state/index.ts";
 import { sleep } from "#lib/base/index.ts";
 import type { UndeleteContext } from "../../api/undelete/context.ts";
 import type * as Engine from "./undelete-engine.ts";

@@ -1,6 +1,6 @@
 import { ApiError } from "#api/index.ts";
-import { request } from "#dashboard/browser/state/index.ts";
 import { parseJson } from "#lib/base/index.ts";
+import { request } from "./api.ts";
 
 /** Lets the code that the CLI shares act as the signed-in user. */
 export async function transport(sent: Request): Promise<Response> {

@@ -1,0 +1,48 @@
+/** What the user may do, so that the pages offer nothing else. The server still decides. */
+import { type Signal, signal } from "@preact/signals";
+import type { ResourceAttributes, SelfSubjectAccessReview } from "#api/types/authorization.v1.ts";
+import { type Resource, wellKnownResources } from "../../model/resources.ts";
+import { create } from "./api.ts";
+import { clock } from "./clock.ts";
+import { namespace as chosenNamespace } from "./navigation.ts";
+
+export type Permission = ResourceAttributes | { readonly verb: string; readonly path: string };
+
+export const permissionFor = (
+  verb: string,
+  { group, plural, namespaced }: Pick<Resource, "group" | "plural" | "namespaced">,
+  { namespace, name }: { readonly namespace?: string | undefined; readonly name?: string | undefined } = {},
+  subresource?: string,
+): Permission => ({ verb, group, resource: plural, subresource, namespace: namespaced ? namespace : undefined, name });
+
+/** For one of kubun's own kinds without a namespace. */
+export const kubunPermission = (verb: string, resource: string): Permission => ({ verb, group: "kubun.dev", resource });
+
+export const deployPermission = (namespace = chosenNamespace.value): Permission =>
+  permissionFor("create", wellKnownResources.deployments, { namespace });
+
+const answers = new Map<string, { readonly answer: Signal<boolean | undefined>; expiryMs: number }>();
+const answerLifeMs = 60_000;
+
+/** Returns undefined until the server has answered. A component that calls this re-renders with the answer. */
+export function mayDo(permission: Permission): boolean | undefined {
+  // Most roles name no objects, so one answer serves all rows of a list.
+  const general = "path" in permission || !permission.name ? false : mayDo({ ...permission, name: undefined });
+  if (general !== false) return general;
+  const key = JSON.stringify(permission);
+  const entry = answers.get(key) ?? { answer: signal(undefined), expiryMs: -Infinity };
+  answers.set(key, entry);
+  if (entry.expiryMs < clock.monotonicMs()) {
+    entry.expiryMs = clock.monotonicMs() + answerLifeMs;
+    void isAllowed(permission).then((isYes) => (entry.answer.value = isYes));
+  }
+  return entry.answer.value;
+}
+
+/** Assumes yes if the server does not say. */
+export async function isAllowed(permission: Permission): Promise<boolean> {
+  const spec = "path" in permission ? { nonResourceAttributes: permission } : { resourceAttributes: permission };
+  const path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
+  const review = await create<SelfSubjectAccessReview>(path, { metadata: {}, spec }).catch(() => undefined);
+  return review?.status?.allowed ?? true;
+}
