@@ -68,6 +68,12 @@ const tools = {
     withDependencies: true,
     binary: "usr/lib/chromium/chromium-headless-shell",
   },
+  // Firefox needs these even without a screen. Debian's own Firefox is too old for Playwright.
+  gtk: {
+    packages: ["libgtk-3-0", "libasound2", "libx11-xcb1", "fonts-dejavu-core"],
+    withDependencies: true,
+    binary: `usr/lib/${debianArchitecture}/libgtk-3.so.0`,
+  },
   nginx: { packages: ["nginx"], binary: "usr/sbin/nginx" },
   caddy: { packages: ["caddy"], binary: "usr/bin/caddy" },
   "nginx-stream": { packages: ["libnginx-mod-stream"], binary: "usr/lib/nginx/modules/ngx_stream_module.so" },
@@ -193,6 +199,7 @@ export async function ensureCommands(name: CommandPackage): Promise<void> {
 
 /** Debian has no packages of these, and building them from source takes many minutes. */
 const condaPackages = {
+  firefox: { version: "157.0", binary: "FirefoxApp/firefox" },
   "kubernetes-server": { version: "1.34.3", binary: "kube-apiserver" },
   gitea: { version: "1.25.5", binary: "gitea" },
   "minio-server": { version: "2025.01.20.14.49.07", binary: "minio" },

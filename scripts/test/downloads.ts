@@ -111,6 +111,8 @@ export const downloads = {
   "cni-plugins": fromDebian("cni-plugins"),
   iptables: installed("iptables", "iptables"),
   chromium: fromDebian("chromium"),
+  firefox: fromCondaForge("firefox"),
+  gtk: fromDebian("gtk"),
   nginx: { skipReason: debianSkipReason, ensure: () => ensureTool("nginx").then(() => ensureTool("nginx-stream")) },
   caddy: fromDebian("caddy"),
   knot: fromDebian("knot"),

@@ -113,6 +113,8 @@ export const tierRules: readonly Row[] = [
   ["test/e2e/acme", "full", "binary", "pebble", "knot"],
   ["test/e2e/h2spec", "full", "binary", "h2spec"],
   ["test/peers/slow-link", "full", "binary", "go", "python", "registry", "skopeo", "iproute2"],
+  ["test/e2e/dashboard/failures", "full", "binary", "chromium", "host binaries"],
+  ["test/e2e/dashboard/{classes,cases}", "full", "shared", "chromium", "firefox", "gtk"],
   ["test/e2e/dashboard/{applications,monitoring}", "full", "shared", "chromium"],
   ["test/e2e/dashboard/backups", "full", "binary", "chromium", "fast restic"],
   ["test/e2e/{dashboard/*,dev}", "full", "binary", "chromium"],
@@ -172,7 +174,7 @@ export const tierRules: readonly Row[] = [
   ["test/outside/restic", "full", "root", "fast restic", "newest restic", "rest-server", "minio", "sshd"],
   ["test/outside/s3", "full", "shared", "minio"],
   ["test/outside/alerts", "full", "root", "alertmanager", "ntfy"],
-  ["test/outside/proxy", "full", "binary", "fast restic", "gitea", "minio", "ntfy", "tinyproxy", "skopeo"],
+  ["test/outside/proxy", "full", "binary", "fast restic", "gitea", "minio", "ntfy", "tinyproxy", "skopeo", "chromium"],
 
   // Comparisons with third-party software.
   ["test/{etcd/*,conformance/storage/etcd}", "full", "shared", "etcd", "etcdctl"],

@@ -5,8 +5,10 @@ import { join } from "node:path";
 import { createCa, issueCertificate } from "#lib/pki/index.ts";
 import { mustRun } from "#scripts/run.ts";
 import { cachedTool } from "#scripts/tools.ts";
+import { goTo, openBrowserPage, serverOrigin } from "../e2e/dashboard/sample.ts";
 import { Cluster, skipReason } from "../e2e/harness.ts";
 import { busyboxImage, importBusybox } from "../e2e/images.ts";
+import { launchBrowser } from "../support/browser.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePort } from "../support/free-ports.ts";
 import { cannotRun, noCondaPackage, noTool } from "../support/skip.ts";
@@ -80,6 +82,24 @@ describe.skipIf(cannotRun(skipReason, ...missing))("behind a proxy", () => {
       "--insecure-skip-tls-verify",
     ];
     expect(await cluster.must([...whoami, `--token=${idToken}`])).toContain("ada@example.com");
+  });
+
+  test.skipIf(cannotRun(noTool("chromium")))("the dashboard signs in with Gitea's ID token", async () => {
+    await agent("create", "clusterrolebinding", "ada", "--clusterrole=view", "--user=ada@example.com");
+    await using browser = await launchBrowser(cachedTool("chromium")!);
+    const { page, faults } = await openBrowserPage(browser, `${serverOrigin}/ui/objects/services`);
+    await page.getByLabel("Or paste a token").fill(idToken);
+    await page.getByRole("button", { name: "Sign in" }).click();
+    await page.getByText("ada@example.com").waitFor();
+    await page.getByRole("row").getByText("kubernetes", { exact: true }).waitFor();
+    // Only the watch, which sends the token in its handshake, can bring this row.
+    const watched = page.waitForEvent("websocket", (socket) => socket.url().includes("/configmaps?"));
+    await goTo(page, "objects/configmaps");
+    const frame = (await watched).waitForEvent("framereceived");
+    await agent("create", "configmap", "later");
+    await frame;
+    await page.getByRole("link", { name: "later" }).waitFor();
+    expect(faults).toEqual([]);
   });
 
   test("a private image of Gitea is pulled with its Secret, and refused without", async () => {

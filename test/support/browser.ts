@@ -1,8 +1,9 @@
-/** Debian's Chromium, driven by Playwright, and the accessibility rules of axe. */
+/** Chromium and Firefox, driven by Playwright, and the accessibility rules of axe. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import axe from "axe-core";
+import type * as Playwright from "playwright-core";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { debianArchitecture } from "#scripts/tools.ts";
 
@@ -10,7 +11,20 @@ export type { Browser, Page };
 
 /** `executablePath` is the path of the `chromium` tool. The browser uses the same fonts on every machine. */
 export function launchBrowser(executablePath: string, flags: readonly string[] = []): Promise<Browser> {
-  const root = resolve(executablePath, "../../../..");
+  const args = ["--disable-gpu", "--font-render-hinting=none", "--disable-lcd-text", ...flags];
+  return chromium.launch({ executablePath, env: environmentOf(executablePath), args });
+}
+
+/** Uses WebDriver BiDi, through an earlier Playwright: later ones send a command that Firefox 157 lacks. */
+export async function launchFirefox(executablePath: string, gtkPath: string): Promise<Browser> {
+  const { firefox } = (await import("playwright-firefox-core")) as unknown as typeof Playwright;
+  const env = environmentOf(gtkPath);
+  const LD_LIBRARY_PATH = `${dirname(executablePath)}:${env.LD_LIBRARY_PATH}`;
+  return firefox.launch({ channel: "moz-firefox", executablePath, env: { ...env, LD_LIBRARY_PATH } });
+}
+
+function environmentOf(toolPath: string) {
+  const root = resolve(toolPath, "../../../..");
   const directories = ["lib", "usr/lib"].map((directory) => join(directory, debianArchitecture));
   // The machine's libraries come first, because its libc must match its loader.
   const libraries = ["/", root].flatMap((base) =>
@@ -19,11 +33,7 @@ export function launchBrowser(executablePath: string, flags: readonly string[] =
   const fonts = join(mkdtempSync(join(tmpdir(), "kubun-fonts-")), "fonts.conf");
   writeFileSync(fonts, fontConfiguration(root));
   process.once("exit", () => rmSync(dirname(fonts), { recursive: true, force: true }));
-  return chromium.launch({
-    executablePath,
-    env: { ...process.env, LD_LIBRARY_PATH: libraries.join(":"), FONTCONFIG_FILE: fonts },
-    args: ["--disable-gpu", "--font-render-hinting=none", "--disable-lcd-text", ...flags],
-  });
+  return { ...process.env, LD_LIBRARY_PATH: libraries.join(":"), FONTCONFIG_FILE: fonts };
 }
 
 function fontConfiguration(root: string): string {

@@ -7,8 +7,11 @@ interface Stream {
   readonly ending: AbortController;
 }
 
-/** Requests without a token, and all WebSockets, act as the administrator. */
-export async function serveDashboard(cluster: Cluster): Promise<{ readonly url: string } & AsyncDisposable> {
+/** Requests without a token, and all WebSockets, act as the administrator. `intercept` may answer instead of the API. */
+export async function serveDashboard(
+  cluster: Cluster,
+  intercept?: (request: Request) => Response | Promise<Response> | undefined,
+): Promise<{ readonly url: string } & AsyncDisposable> {
   const { files, contentSecurityPolicy } = await buildDashboard();
   const server = Bun.serve<Stream>({
     hostname: "127.0.0.1",
@@ -23,6 +26,8 @@ export async function serveDashboard(cluster: Cluster): Promise<{ readonly url: 
           headers: { "content-type": Bun.file(name).type, "content-security-policy": contentSecurityPolicy },
         });
       }
+      const answer = intercept?.(request);
+      if (answer) return answer;
       const [protocol] = headers.get("sec-websocket-protocol")?.split(",") ?? [];
       if (protocol === undefined) {
         const kept = [...headers].filter(([name]) => ["accept", "authorization", "content-type"].includes(name));
