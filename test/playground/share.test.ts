@@ -70,3 +70,9 @@ test("a new cluster has nothing to share", async () => {
   await learner.press("skipMinute");
   expect(await learner.session.share()).toEqual({ objects: [], nodeCount: 4, omissions: [] });
 });
+
+test("a link carries an object whose field manager the learner has named", async () => {
+  await using learner = await HeadlessLearner.open({ lesson: "free-play" });
+  await learner.type("kubectl create configmap mine --from-literal a=b --field-manager my-tool");
+  expect((await learner.session.share()).objects).toMatchObject([{ metadata: { name: "mine" } }]);
+});

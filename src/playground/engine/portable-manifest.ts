@@ -4,14 +4,14 @@ import type { Job } from "#api/types/batch.v1.ts";
 import type { Node, PersistentVolume, PersistentVolumeClaim, Pod, Secret, Service } from "#api/types/core.v1.ts";
 import { isJsonObject, lookupTable } from "#lib/base/index.ts";
 
-/** Field managers of the built-in kubectl, curl, the dashboard and `cluster.apply`. */
-const userManagers = /^(kubectl.*|curl|kubun|kubun-dashboard)$/;
+/** The cluster's own field managers. A user may choose any other name. */
+const clusterManagers = /^(kube-.*|kubelet|agent|release-controller)$/;
 
 /** Reports whether the user has set the field at a `fieldsV1` path, or any field if the path is empty. */
 export const isSetByUser = ({ metadata: { managedFields = [] } }: KubeObject, ...path: readonly string[]): boolean =>
   managedFields.some(
     ({ manager = "", fieldsV1 }) =>
-      userManagers.test(manager) &&
+      !clusterManagers.test(manager) &&
       (path.length === 0 ||
         path.reduce<unknown>((fields, key) => (isJsonObject(fields) ? fields[key] : undefined), fieldsV1) !==
           undefined),

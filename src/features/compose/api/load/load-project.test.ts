@@ -216,3 +216,12 @@ test("a pasted Compose file requires a project name", () => {
     services: { web: { image: "b" } },
   });
 });
+
+test("a pasted Compose file gets no warning about an env file", () => {
+  const pasted = {
+    file: "services: {web: {image: a, environment: [A=$A, B=$B]}}",
+    variables: "A=a\nB=b",
+    name: "shop",
+  };
+  expect(loadPastedProject(pasted, { A: "stored" }).warnings).toEqual([]);
+});
