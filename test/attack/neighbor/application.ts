@@ -6,8 +6,8 @@ import { busyboxImage } from "../../e2e/images.ts";
 export const marker = "MARKER";
 export const shop = { namespace: "shop", host: "shop.test", port: 8090, databasePort: 5432 } as const;
 
-/** `build` needs Docker, and `devices` ties a service to its node, which could then not be drained. */
-export const omittedKeys = ["build", "devices"];
+/** `build` needs Docker, and `devices` and `gpus` tie a service to its node, which could then not be drained. */
+export const omittedKeys = ["build", "devices", "gpus"];
 
 const base = { image: busyboxImage, init: true, stop_grace_period: "2s" };
 const script = (text: string) => ["sh", "-c", text];
