@@ -13,7 +13,8 @@ const sourcesOf = (binary: GoBinary) => resolve(import.meta.dir, "..", "test", "
 const builds = resolve(import.meta.dir, "..", ".cache", "tools");
 const goMinorMin = 27;
 /** Only guards against a hung build. While other tests run, the first build can take many minutes. */
-const buildMsMax = 20 * 60_000;
+/** A first build shares the CPUs with a whole tier of tests. */
+const buildMsMax = 60 * 60_000;
 
 /** Returns the binary's path, or undefined until `ensureGoBinary` has built it. */
 export function builtGoBinary(binary: GoBinary): string | undefined {

@@ -324,6 +324,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
       await sees(t.neverRan);
       await page.getByRole("button", { name: `${t.runNow}: report` }).dblclick();
       await row("report").getByRole("link", { name: t.lastRun }).waitFor();
+      await press(`${t.runNow}: report`);
       await sees(t.jobRunning("report"));
       const read = () => cluster.client.get(resources.cronJobs, { namespace: slow, name: "report" });
       await eventually("the policy covers the run", async () => (await read()).status?.active?.length === 1);
@@ -482,9 +483,8 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
     expect(await page.getByRole("button", { name: "Roll back" }).count()).toBe(0);
     await cluster.apply(deployed("cart"));
     await goTo(page, "applications/default/deploy/cart");
-    await page.getByRole("button", { name: "Stop", exact: true }).click();
-    await page.getByRole("dialog").getByRole("button", { name: "Stop" }).click();
-    await page.getByText(/viewer" cannot patch/).waitFor();
+    await page.getByRole("link", { name: "Logs: cart" }).waitFor();
+    expect(await page.getByRole("button", { name: "Stop" }).count()).toBe(0);
     await goTo(page, "applications");
     await page.getByText(/^Not shown, because you do not have permission/).waitFor();
     expect(await page.getByText("No application is running").count()).toBe(0);
