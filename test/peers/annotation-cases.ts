@@ -364,5 +364,5 @@ export const annotationCases: Readonly<Record<string, AnnotationCase>> = {
   },
 };
 
-/** Debian's nginx has no directive for these. `test/integration/ingress/affinity.test.ts` tests them. */
-export const annotationsNotInNginx = /^(affinity|session-cookie-|upstream-hash-by)/;
+/** Debian's nginx has no directive for these. `affinity` and `protections` in test/integration/ingress test them. */
+export const annotationsNotInNginx = /^(affinity|session-cookie-|upstream-hash-by|enable-global-auth|auth-snippet)/;

@@ -408,8 +408,7 @@ export const coreKorean: typeof coreEnglish = {
   forbidden: ({ verb, resource, namespace }) =>
     `${namespace && `${namespace}에서 `}${resource} ${/get|list|watch/.test(verb) ? "읽기" : verb === "create" ? "생성" : verb === "delete" ? "삭제" : "변경"} 권한이 없습니다. 관리자에게 요청하세요.`,
   knownErrors: {
-    invalidName: (name) =>
-      `“${name}”은(는) 올바른 이름이 아닙니다. 영문 소문자, 숫자, 하이픈을 쓰고 문자로 시작하세요.`,
+    invalidName: (name) => `“${name}” 이름은 올바르지 않습니다. 영문 소문자, 숫자, 하이픈을 쓰고 문자로 시작하세요.`,
     namespaceMissing: (name) => `${name} 네임스페이스가 없습니다. 먼저 만들거나 다른 네임스페이스를 선택하세요.`,
     nameTaken: (name) => `${name} 이름은 이미 사용 중입니다.`,
   },
@@ -487,7 +486,7 @@ export const coreKorean: typeof coreEnglish = {
   wasDeleted: "삭제됨",
   withStatus: "상태 변경 포함",
   restore: "복원",
-  restorePrompt: (name, time) => `${name}을(를) ${time} 당시의 상태로 복원할까요?`,
+  restorePrompt: (name, time) => `${name} 오브젝트를 ${time} 당시의 상태로 복원할까요?`,
   recreateText: "삭제된 오브젝트이므로 다시 만듭니다.",
   restored: (name) => `${name} 복원을 완료했습니다.`,
   restoreText: "현재 버전을 대체합니다. 현재 버전은 이력에 남습니다.",
@@ -629,14 +628,14 @@ export const coreKorean: typeof coreEnglish = {
   deleteWarning: "여기에 속한 모든 항목도 함께 삭제됩니다.",
   deletionTakes: "다음 오브젝트도 함께 삭제됩니다.",
   deletionOnNode: "이 노드에 있는 파드와 볼륨입니다.",
-  deletionReplaced: (kind, name) => `${kind} ${name}이(가) 대신할 오브젝트를 만들 수 있습니다.`,
+  deletionReplaced: (kind, name) => `${kind} ${name}에서 대신할 오브젝트를 만들 수 있습니다.`,
   deletionEffects: {
     Namespace:
       "볼륨을 포함해 안에 있는 모든 것이 삭제됩니다. 클러스터가 삭제된 데이터를 보관하는 동안(기본 7일) 관리자가 되돌릴 수 있습니다.",
     PersistentVolumeClaim:
       "사용하는 파드가 없어지면 삭제됩니다. 로컬 볼륨의 파일은 클러스터가 삭제된 데이터를 보관하는 동안(기본 7일) 관리자가 되살릴 수 있습니다.",
     PersistentVolume: "파일이 지워질 수 있습니다. 되돌릴 수 없습니다.",
-    Node: "이 머신은 클러스터에 접근할 수 없게 되며 다시 참여해야 합니다. 로컬 볼륨은 머신에 남지만 사용할 수 없습니다. 되돌릴 수 없습니다.",
+    Node: "이 머신은 클러스터에 접근할 수 없게 되며 다시 조인해야 합니다. 로컬 볼륨은 머신에 남지만 사용할 수 없습니다. 되돌릴 수 없습니다.",
     CustomResourceDefinition: "이 종류의 모든 오브젝트가 삭제됩니다. 되돌릴 수 없습니다.",
   },
   deletionStarted: (name) => `${name} 삭제를 시작했습니다.`,

@@ -65,7 +65,7 @@ for (const browser of ["chromium", "firefox"] as const)
       expect((await containerOf("imaged")).image).toBe("web:2");
       await confirm(page, "Cancel");
       await press(page, "Scale");
-      await page.getByLabel("Replicas").fill("2");
+      await page.getByLabel("Replicas").press("ArrowUp");
       await confirm(page, "Scale");
       await sees(page, "imaged was scaled to 2 pods");
       expect(

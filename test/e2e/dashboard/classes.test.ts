@@ -43,8 +43,8 @@ const pathsOf = async (links: Locator) =>
 
 /** Returns the pages of the menu and of link buttons, the first object of each kind in their lists, and its tabs. */
 async function crawl(page: Page): Promise<readonly string[]> {
-  await page.getByRole("main").waitFor();
-  await settle(page);
+  // This page waits for discovery, on which the menu depends.
+  await show(page, `kinds${new URL(page.url()).search}`);
   const found = new Map<string, string>();
   const add = (path: string) => {
     const { pathname, searchParams } = new URL(path, "http://page/");

@@ -4,7 +4,7 @@ import type { PageRef } from "../../model/routes.ts";
 import type { IconName } from "../components/icon.tsx";
 import { findResourceByName } from "../state/discovery.ts";
 import { listPageRefOf, namespace } from "../state/navigation.ts";
-import { mayDo, type Permission, permissionFor } from "../state/permissions.ts";
+import { kubunPermission, mayDo, type Permission, permissionFor } from "../state/permissions.ts";
 import { t } from "../state/preferences.ts";
 import type { FeaturePage } from "./feature-page.ts";
 import { composition } from "../state/composition.ts";
@@ -81,7 +81,7 @@ const allSections = (): readonly MenuSection[] => [
     destinations: [
       { title: t.claims, icon: "storage", pageRef: listPageRefOf(wellKnownResources.persistentVolumeClaims) },
       ...ofFeatures("advanced"),
-      { title: "DNS", icon: "search", pageRef: { page: "dns" } },
+      { title: "DNS", icon: "search", pageRef: { page: "dns" }, needs: kubunPermission("list", "dnsconfigs") },
       {
         title: t.members,
         icon: "members",

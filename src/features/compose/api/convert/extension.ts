@@ -2,11 +2,21 @@
 import { type Schema as AnySchema, Validator } from "@cfworker/json-schema";
 import { getKey, isJsonObject } from "#lib/base/index.ts";
 import type { Diagnostics } from "../diagnostics.ts";
-import composeSchema from "../load/compose-spec.json";
+import composeSchema from "../load/compose-spec.json" with { type: "json" };
 import type { YamlPath } from "../model.ts";
 
 /** At the top of the extension, these apply to all of the service's routes. A path may override them. */
-export interface RouteSettings {
+export type RouteSettings = Omit<
+  ServiceExtension,
+  "host" | "redirect_from" | "paths" | "node" | "all_nodes" | "schedule" | "timezone"
+>;
+
+export interface PathSettings extends RouteSettings {
+  readonly redirect?: string;
+  readonly strip?: boolean;
+}
+
+export interface ServiceExtension {
   readonly port?: number | string;
   readonly login?: boolean;
   readonly password?: string | false | { readonly secret: string };
@@ -18,14 +28,6 @@ export interface RouteSettings {
   readonly compress?: boolean;
   readonly protocol?: "http" | "https" | "h2c" | "grpc";
   readonly maintenance?: boolean | string;
-}
-
-export interface PathSettings extends RouteSettings {
-  readonly redirect?: string;
-  readonly strip?: boolean;
-}
-
-export interface ServiceExtension extends RouteSettings {
   readonly host?: string | readonly string[];
   readonly redirect_from?: string | readonly string[];
   /** Each value is read with `pathKeys`. */

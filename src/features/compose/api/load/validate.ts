@@ -1,7 +1,7 @@
 /** Validates a file against the Compose Specification's JSON schema, and turns the errors into readable messages. */
 import { type OutputUnit, type Schema, Validator } from "@cfworker/json-schema";
 import { getKey, isJsonObject, type JsonObject, lookupTable } from "#lib/base/index.ts";
-import schema from "./compose-spec.json";
+import schema from "./compose-spec.json" with { type: "json" };
 import type { YamlPath } from "../model.ts";
 import type { Diagnostics } from "../diagnostics.ts";
 
