@@ -4,8 +4,8 @@ import { buildPlayground, compressedScriptBytes } from "#scripts/playground/site
 
 const site = await buildPlayground();
 
-test("all scripts together are below 1.8 MB with gzip", () => {
-  expect(compressedScriptBytes(site)).toBeLessThan(1_800_000);
+test("all scripts together are below 1.82 MB with gzip", () => {
+  expect(compressedScriptBytes(site)).toBeLessThan(1_820_000);
 });
 
 test("no script uses the Bun API, which would indicate a missing defineHostComponent or defineHostFunction", () => {

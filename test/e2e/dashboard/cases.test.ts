@@ -3,8 +3,9 @@ import { describe, expect, test } from "bun:test";
 import { resources } from "#cmd/library/node.ts";
 import type { Page } from "../../support/browser.ts";
 import { eventually } from "../../support/eventually.ts";
+import { cannotRun } from "../../support/skip.ts";
 import { goTo, inspect } from "./sample.ts";
-import { lacks, deploymentOf, useSite } from "./site.ts";
+import { missingToolsOf, deploymentOf, useSite } from "./site.ts";
 
 const press = (page: Page, name: string) => page.getByRole("main").getByRole("button", { name, exact: true }).click();
 const confirm = (page: Page, name: string) =>
@@ -19,7 +20,7 @@ async function append(page: Page, line: string, text: string): Promise<void> {
 }
 
 for (const browser of ["chromium", "firefox"] as const)
-  describe.skipIf(lacks(browser))(`in ${browser}`, () => {
+  describe.skipIf(cannotRun(...missingToolsOf(browser)))(`in ${browser}`, () => {
     const site = useSite(browser);
     const named = (name: string) => ({ namespace: "default", name });
     const tall = { viewport: { width: 1280, height: 1400 } };

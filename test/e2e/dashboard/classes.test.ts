@@ -3,8 +3,9 @@ import { describe, expect, test } from "bun:test";
 import type { Locator } from "playwright-core";
 import type { Page } from "../../support/browser.ts";
 import { eventually } from "../../support/eventually.ts";
+import { cannotRun } from "../../support/skip.ts";
 import { goTo } from "./sample.ts";
-import { lacks, useSite } from "./site.ts";
+import { missingToolsOf, useSite } from "./site.ts";
 
 const textField = ":is(form textarea, form input:not([type]), .cm-content[contenteditable=true]):visible";
 const actionButtons = "main button.button:visible:enabled:not([aria-pressed], .row-more)";
@@ -103,7 +104,7 @@ async function forEachAction(page: Page, path: string, press: (button: Locator) 
 }
 
 for (const browser of ["chromium", "firefox"] as const)
-  describe.skipIf(lacks(browser))(`every page in ${browser}`, () => {
+  describe.skipIf(cannotRun(...missingToolsOf(browser)))(`every page in ${browser}`, () => {
     const site = useSite(browser);
     let paths: readonly string[];
 

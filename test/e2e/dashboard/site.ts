@@ -4,7 +4,7 @@ import type { BrowserContextOptions } from "playwright-core";
 import { type Cluster, type Image, startCluster } from "#cmd/library/node.ts";
 import { cachedCondaBinary, cachedTool } from "#scripts/tools.ts";
 import { type Browser, launchBrowser, launchFirefox } from "../../support/browser.ts";
-import { cannotRun, noCondaPackage, noTool } from "../../support/skip.ts";
+import { noCondaPackage, noTool } from "../../support/skip.ts";
 import { openBrowserPage, type OpenedPage } from "./sample.ts";
 import { serveDashboard } from "./simulated.ts";
 
@@ -13,8 +13,8 @@ const browsers = {
   firefox: () => launchFirefox(cachedCondaBinary("firefox")!, cachedTool("gtk")!),
 };
 
-export const lacks = (name: keyof typeof browsers): boolean =>
-  name === "firefox" ? cannotRun(noCondaPackage(name), noTool("gtk")) : cannotRun(noTool(name));
+export const missingToolsOf = (name: keyof typeof browsers) =>
+  name === "firefox" ? [noCondaPackage(name), noTool("gtk")] : [noTool(name)];
 
 export const deploymentOf = (name: string, replicas = 1) => `
 apiVersion: apps/v1
