@@ -308,7 +308,7 @@ describe("up", () => {
         "the PersistentVolumeClaim/data is still being deleted; try again when it is gone",
         `the namespace ${namespace} has a PersistentVolumeClaim/shared that is not part of this project; choose another name with -p`,
         "app: Forbidden",
-        `the external PersistentVolumeClaim/outside does not exist in the namespace ${namespace}; create it first`,
+        `the external PersistentVolumeClaim/outside does not exist in the namespace ${namespace}; remove "external: true" to start with an empty volume, or copy Docker's with "agent volume import -n ${namespace} outside docker:outside"`,
         "No service was changed.",
       ].join("\n"),
     );

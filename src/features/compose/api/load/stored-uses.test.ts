@@ -60,6 +60,7 @@ test.each([
 test.each([
   web("environment: {A: $X}"),
   web("environment: ['A=${X:?}']"),
+  web("environment: ['X=${X}']"),
   web("environment: [X]"),
   web("env_file: uses.env"),
   web("command: [run, $X]"),

@@ -71,7 +71,7 @@ function keyOfEntry(file: JsonObject, at: YamlPath, name: string): string | unde
   const last = at.at(-1);
   if (typeof last === "string") return last;
   const [, key] = /^((?:\$\{[^{}]*\}|[^={}])*)=/.exec(String(valueAt(file, at))) ?? [];
-  return key?.split(/\W+/).includes(name) ? undefined : key;
+  return key?.matchAll(/\$\{?(\w+)/g).some(([, used]) => used === name) ? undefined : key;
 }
 
 /** Returns the uses of stored variables that no `${…}` shows: the values that builds and Compose itself read by name. */
