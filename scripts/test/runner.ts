@@ -1,5 +1,5 @@
 /** Runs jobs in parallel, and prints their progress and the summary. */
-import { availableParallelism } from "node:os";
+import { availableParallelism, loadavg } from "node:os";
 import { styleText } from "node:util";
 import type { CpuTimes } from "./cpu-times.ts";
 import { executeJob, type ExecuteJobOptions, executionFromOutcome } from "./execute.ts";
@@ -53,7 +53,8 @@ export async function runJobs(jobs: readonly TestJob[], options: RunOptions): Pr
 
   while (waiting.size + running.size > 0) {
     const ended = new Set(results.map(({ job }) => job.name));
-    const job = nextJob({ waiting: [...waiting], running: [...running.keys()], ended }, options.width);
+    const isOverloaded = loadavg()[0]! > 3 * availableParallelism();
+    const job = nextJob({ waiting: [...waiting], running: [...running.keys()], ended, isOverloaded }, options.width);
     if (job === undefined) {
       await Promise.race(running.values());
       continue;

@@ -21,6 +21,7 @@ test("the test runner runs more cluster tests concurrently after the last CPU-bo
   const other = job("other", "end to end");
   expect(nextJob({ waiting: [cluster], running: [other, unit], ended }, 1)).toBeUndefined();
   expect(nextJob({ waiting: [cluster], running: [other], ended }, 1)).toBe(cluster);
+  expect(nextJob({ waiting: [cluster], running: [other], ended, isOverloaded: true }, 1)).toBeUndefined();
   expect(nextJob({ waiting: [cluster], running: [other, other], ended }, 1)).toBeUndefined();
 });
 

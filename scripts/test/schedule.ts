@@ -20,17 +20,19 @@ export interface JobQueueState {
   readonly running: readonly TestJob[];
   /** Names of the finished jobs. */
   readonly ended: ReadonlySet<string>;
+  /** Several processes wait for each CPU. Another cluster would then make the running ones miss their deadlines. */
+  readonly isOverloaded?: boolean;
 }
 
 /**
  * Returns the next job that may start, or undefined. Exclusive jobs run last. `width` is the per-lane limit. When no
- * CPU-bound job is left, more tests in namespaces run at once, because the CPUs would otherwise be idle.
+ * CPU-bound job is left, more tests in namespaces run at once, as long as the CPUs keep up.
  */
-export function nextJob({ waiting, running, ended }: JobQueueState, width: number): TestJob | undefined {
+export function nextJob({ waiting, running, ended, isOverloaded }: JobQueueState, width: number): TestJob | undefined {
   const ordinary = waiting.filter((job) => !job.isExclusive);
   if (ordinary.length === 0) return running.length === 0 ? waiting[0] : undefined;
   const isComputing = [...ordinary, ...running].some(({ stage }) => lanes[stage] === "computing");
-  const limit = isComputing ? width : 2 * width;
+  const limit = isComputing || isOverloaded ? width : 2 * width;
   return ordinary.find(
     ({ stage, needs }) =>
       needs.every((name) => ended.has(name)) &&

@@ -7,7 +7,7 @@ import { cannotRun } from "../../support/skip.ts";
 import { goTo } from "./sample.ts";
 import { missingToolsOf, useSite } from "./site.ts";
 
-const textField = ":is(form textarea, form input:not([type]), .cm-content[contenteditable=true]):visible";
+const textField = ":is(form textarea, form input:not([type]), .cm-content:not([aria-readonly])):visible";
 const actionButtons = "main button.button:visible:enabled:not([aria-pressed], .row-more)";
 
 const isWrite = ({ method, url }: Request) => method !== "GET" && !/selfsubject|dryRun=All/.test(url);

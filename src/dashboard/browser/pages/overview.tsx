@@ -58,7 +58,8 @@ export function Overview() {
 /** Reports "no problems" only for the resources that the user may read. */
 function HealthNotice({ problems, isComplete, refused, error }: ProblemsState) {
   // In the live view, the connection notice already shows the error.
-  if (error || isStale.value) return isViewingHistory.value ? <ErrorNotice error={error} /> : null;
+  if (isStale.value && !isViewingHistory.value) return null;
+  if (error) return isViewingHistory.value ? <ErrorNotice error={error} /> : null;
   if (refused.includes("pods"))
     return <Notice tone="idle">{namespace.value === "" ? t.chooseNamespace : t.mayNotReadPods}</Notice>;
   if (!isComplete) return problems.length === 0 ? <Loading /> : null;
