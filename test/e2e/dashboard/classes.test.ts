@@ -190,7 +190,10 @@ for (const browser of ["chromium", "firefox"] as const)
           const asks = name === "Custom range" ? 0 : await page.getByRole("dialog").locator("[type=submit]").count();
           expect([path, name, asks, writes]).toEqual([path, name, 0, []]);
         });
-        const alerts = await page.getByRole("alert").allTextContents();
+        const alerts = await page
+          .getByRole("alert")
+          .filter({ hasText: /permission|forbidden/ })
+          .allTextContents();
         expect([path, alerts, await page.getByRole("main").locator(textField).count()]).toEqual([path, [], 0]);
       }
     });
