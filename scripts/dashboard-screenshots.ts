@@ -37,7 +37,8 @@ volumes: { data: }
 `;
 
 await using cluster = await startShop();
-await cluster.cli(["compose", "-f", "-", "-p", "blog", "up", "-d"], { stdin: blog });
+// In this repository, the release would show kubun's own commit.
+await cluster.cli(["compose", "--project-directory", "/", "-f", "-", "-p", "blog", "up", "-d"], { stdin: blog });
 await cluster.must(["-n", "shop", "rollout", "restart", "deploy/web"]);
 await Bun.sleep(numberFlag("--minutes", 10) * 60_000);
 await using browser = await launchBrowser(chromium);
