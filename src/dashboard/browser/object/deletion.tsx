@@ -7,7 +7,7 @@ import { objectApiPath, type Resource, wellKnownResources as known } from "../..
 import { restoredManifestOf } from "../../model/versions.ts";
 import { DescriptionList } from "../components/basics.tsx";
 import { showConfirmation } from "../components/dialogs.tsx";
-import { create, request, requestJson, withQuery } from "../state/api.ts";
+import { metadataListType, create, request, requestJson, withQuery } from "../state/api.ts";
 import { composition } from "../state/composition.ts";
 import { findResourceByName } from "../state/discovery.ts";
 import { showToast } from "../state/messages.ts";
@@ -91,10 +91,9 @@ async function findAffected({ resource: { kind }, object }: KindViewProps): Prom
 }
 
 async function list(resources: readonly Resource[], namespace: string, fieldSelector?: string): Promise<KubeObject[]> {
-  const accept = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
   const listOne = async (resource: Resource) => {
     const path = withQuery(collectionPath(resource, namespace), { fieldSelector });
-    const { items } = await requestJson<KubeList>(path, { accept });
+    const { items } = await requestJson<KubeList>(path, { accept: metadataListType });
     return items.map(({ metadata }) => ({ apiVersion: groupVersion(resource), kind: resource.kind, metadata }));
   };
   return (await Promise.all(resources.map(listOne))).flat();

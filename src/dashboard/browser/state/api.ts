@@ -14,6 +14,9 @@ export const token = signal("");
 /** Set when the server returns 401. */
 export const isTokenRejected = signal(false);
 
+/** As `accept`, it makes the server send only the metadata of each item. */
+export const metadataListType = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
+
 export interface RequestOptions {
   readonly method?: string;
   /** Sent as JSON. */

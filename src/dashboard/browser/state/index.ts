@@ -1,5 +1,5 @@
 /** Requests, live lists, navigation and texts, for the pages of features. */
-export { request, requestJson, withQuery } from "./api.ts";
+export { metadataListType, request, requestJson, withQuery } from "./api.ts";
 export { clock } from "./clock.ts";
 export { composition, type DeletedObject } from "./composition.ts";
 export { pageRefForObjectRef, resourceForKind } from "./discovery.ts";

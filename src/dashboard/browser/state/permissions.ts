@@ -18,8 +18,8 @@ export const permissionFor = (
 /** For one of kubun's own kinds without a namespace. */
 export const kubunPermission = (verb: string, resource: string): Permission => ({ verb, group: "kubun.dev", resource });
 
-export const deployPermission = (namespace = chosenNamespace.value): Permission =>
-  permissionFor("create", wellKnownResources.deployments, { namespace });
+export const deployPermission = (): Permission =>
+  permissionFor("create", wellKnownResources.deployments, { namespace: chosenNamespace.value });
 
 const answers = new Map<string, { readonly answer: Signal<boolean | undefined>; expiryMs: number }>();
 const answerLifeMs = 60_000;

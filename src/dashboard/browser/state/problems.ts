@@ -3,7 +3,7 @@ import { useMemo } from "preact/hooks";
 import { isReason, type KubeList } from "#api/index.ts";
 import { type CoreClusterState, isSourceNeeded, type Problem, type ProblemSource } from "#api/problems/index.ts";
 import { isNonRetryableError } from "../../model/live-list.ts";
-import { requestJson, withQuery } from "./api.ts";
+import { metadataListType, requestJson, withQuery } from "./api.ts";
 import { outage } from "./connection.ts";
 import { readQueryAt, useList, useAsyncResult } from "./lists.ts";
 import { selectedTime, viewedTimeMs } from "./navigation.ts";
@@ -53,7 +53,7 @@ function useSource(source: ProblemSource, namespace: string, isNeeded: boolean) 
   const isPolled = isNeeded && !isWatched && (isList || selectedTime.value === "");
   const list = useList(isWatched ? path : undefined);
   const url = withQuery(path, isList ? readQueryAt(selectedTime.value) : {});
-  const accept = metadataOnly && "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
+  const accept = metadataOnly && metadataListType;
   const load = async (signal: AbortSignal) => {
     const answer = await requestJson<KubeList>(url, { accept, signal });
     return isList ? answer.items : answer;

@@ -5,6 +5,7 @@ import { isReason, type KubeList, type KubeObject } from "#api/index.ts";
 import { coreProblemSources } from "#api/problems/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import {
+  metadataListType,
   selectedTime,
   type AsyncResult,
   resourceListPath,
@@ -104,7 +105,7 @@ function useReleases(namespace: string): AsyncResult<readonly KubeObject[]> {
   const path = withQuery(resourceListPath(wellKnownResources.secrets, { namespace, labelSelector: "owner=helm" }), {
     at: selectedTime.value,
   });
-  const accept = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
+  const accept = metadataListType;
   return useAsyncResult(path, async (signal) => (await requestJson<KubeList>(path, { accept, signal })).items, 15_000);
 }
 
