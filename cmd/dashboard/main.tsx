@@ -1,5 +1,6 @@
 /** Entry point of the dashboard bundle. */
 import { render } from "preact";
+import { useEffect } from "preact/hooks";
 import { nodeHost } from "#dashboard/browser/node-host.ts";
 import { SignIn } from "#dashboard/browser/pages/sign-in.tsx";
 import { Account } from "#dashboard/browser/shell/account.tsx";
@@ -15,6 +16,8 @@ import { composition } from "./composition.ts";
 
 function App() {
   const current = session.value;
+  // Signing out reloads the page.
+  useEffect(() => void (current.type === "signedIn" && watchConnection()), [current.type]);
   if (current.type === "signedIn") return <Shell key={language.value} account={<Account user={current.user} />} />;
   return current.type === "signedOut" ? <SignIn key={language.value} reason={current.reason} /> : null;
 }
@@ -22,7 +25,6 @@ function App() {
 setComposition(composition);
 setDashboardHost(nodeHost);
 startNavigation();
-void watchConnection(() => session.peek().type === "signedIn");
 // A top-level await would make the bundler split the first download into many small chunks.
 void Promise.allSettled([initLanguage(translations), startSession()]).then(() =>
   render(<App />, document.getElementById("app")!),

@@ -56,6 +56,7 @@ export {
   kubeletEndpointOf,
   kubeletPortDefault,
 } from "./kinds/core/v1/node-status.ts";
+export { annotatedContainerOf } from "./kinds/core/v1/pod/default-container.ts";
 export * from "./kinds/core/v1/pod/default-tolerations.ts";
 export { setPodTemplateDefaults } from "./kinds/core/v1/pod/defaults.ts";
 export * from "./kinds/core/v1/pod/container-options.ts";

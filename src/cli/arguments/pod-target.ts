@@ -1,6 +1,6 @@
 /** Finds the pods and containers for arguments such as `web-abc`, `pod/web-abc` or `deploy/web`. */
 import { resourceReferences } from "#api/client/index.ts";
-import { allContainersOf, formatLabelSelector, type KubeObject, podSummary } from "#api/index.ts";
+import { allContainersOf, annotatedContainerOf, formatLabelSelector, type KubeObject, podSummary } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
 import type { Session } from "../connection/session.ts";
@@ -53,8 +53,6 @@ export function selectorOf(object: KubeObject): string | undefined {
   return formatLabelSelector(isLabelSelector ? selector : { matchLabels: selector as Record<string, string> });
 }
 
-const defaultContainerAnnotation = "kubectl.kubernetes.io/default-container";
-
 /**
  * Returns the requested container, or else the pod's annotated default, or else the first. In the last case, it lists
  * the alternatives on standard error.
@@ -66,8 +64,8 @@ export function chooseContainer(io: Io, pod: Pod, asked: string | undefined): st
     if (names.includes(asked)) return asked;
     throw new UsageError(`container ${asked} is not in pod ${podName}; it has ${names.join(", ")}`);
   }
-  const preferred = pod.metadata.annotations?.[defaultContainerAnnotation];
-  if (preferred !== undefined && names.includes(preferred)) return preferred;
+  const preferred = annotatedContainerOf(pod);
+  if (preferred !== undefined) return preferred;
   const own = (pod.spec?.containers ?? []).map((container) => container.name);
   const [first] = own;
   if (first === undefined) throw new UsageError(`pod ${podName} has no containers`);

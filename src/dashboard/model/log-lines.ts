@@ -1,5 +1,5 @@
 /** Merges the logs of several containers into one chronological list. */
-import { isConditionTrue } from "#api/index.ts";
+import { annotatedContainerOf, isConditionTrue } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { sortedBy } from "./filter.ts";
 
@@ -35,10 +35,10 @@ export function logSources(pods: readonly Pod[], isPrevious: boolean): readonly 
 
 /** Returns the containers that can run a shell. The first is the default container of the healthiest pod. */
 export function shellTargets(pods: readonly Pod[]): readonly LogSource[] {
-  const rankOf = ({ pod: { metadata, spec, status }, container }: LogSource) => {
-    const preferred = metadata.annotations?.["kubectl.kubernetes.io/default-container"];
-    const main = spec.containers.find(({ name }) => name === preferred) ?? spec.containers[0];
-    const flaws = [metadata.deletionTimestamp, container !== main?.name, !isConditionTrue(status?.conditions, "Ready")];
+  const rankOf = ({ pod, container }: LogSource) => {
+    const { metadata, spec, status } = pod;
+    const main = annotatedContainerOf(pod) ?? spec.containers[0]?.name;
+    const flaws = [metadata.deletionTimestamp, container !== main, !isConditionTrue(status?.conditions, "Ready")];
     return flaws.map((flaw) => (flaw ? 1 : 0)).join("");
   };
   return sortedBy(

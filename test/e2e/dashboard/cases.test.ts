@@ -11,6 +11,7 @@ const press = (page: Page, name: string) => page.getByRole("main").getByRole("bu
 const confirm = (page: Page, name: string) =>
   page.getByRole("dialog").getByRole("button", { name, exact: true }).click();
 const sees = (page: Page, text: string | RegExp) => page.getByText(text).first().waitFor();
+const refusal = async (code: number) => Response.json({ message: "refused by the test", code }, { status: code });
 
 /** Appends to the line of the editor that has this text. */
 async function append(page: Page, line: string, text: string): Promise<void> {
@@ -115,6 +116,40 @@ for (const browser of ["chromium", "firefox"] as const)
         if (browser === "chromium") await inspect(page, `delete-${path.split("/")[1]}`, 800);
         await confirm(page, "Cancel");
       }
+    });
+
+    test("a deletion names custom resources, also if another kind cannot be listed", async () => {
+      await setValue("owner", "a");
+      const { uid } = (await site.cluster.client.get(resources.configMaps, named("owner"))).metadata;
+      await site.cluster.apply(`{ apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition,
+        metadata: { name: notes.example.com }, spec: { group: example.com, scope: Namespaced, names: { kind: Note, plural: notes },
+        versions: [{ name: v1, served: true, storage: true, schema: { openAPIV3Schema: { type: object } } }] } }`);
+      await site.cluster.apply(`{ apiVersion: example.com/v1, kind: Note,
+        metadata: { name: owned, ownerReferences: [{ apiVersion: v1, kind: ConfigMap, name: owner, uid: ${uid} }] } }`);
+      const page = await site.open("objects/configmaps/default/owner");
+      await press(page, "Delete");
+      expect(await page.getByRole("dialog").textContent()).toMatch(/Noteowned/);
+      expect(await page.getByRole("dialog").textContent()).not.toContain("will also be deleted");
+      await confirm(page, "Cancel");
+      site.intercept = ({ url }) => (url.endsWith("/secrets") ? refusal(403) : undefined);
+      await press(page, "Delete");
+      expect(await page.getByRole("dialog").textContent()).toMatch(/will also be deleted.*Noteowned/);
+      if (browser === "chromium") await inspect(page, "delete-partly-known", 800);
+    });
+
+    test("a failed permission review is repeated", async () => {
+      site.intercept = ({ url }) => (url.includes("/selfsubjectaccessreviews") ? refusal(503) : undefined);
+      const page = await site.open("objects/deployments.apps/default/web", { user: "viewer" });
+      const scale = page.getByRole("button", { name: "Scale" });
+      await scale.waitFor();
+      site.intercept = undefined;
+      await scale.waitFor({ state: "detached" });
+    });
+
+    test("a failed log search shows why", async () => {
+      site.intercept = ({ url }) => (url.includes("grep=") ? refusal(500) : undefined);
+      const page = await site.open("objects/deployments.apps/default/web?tab=logs&filter=absent");
+      await sees(page, "refused by the test");
     });
 
     test("errors use the user's words, and Deploy creates a new namespace", async () => {

@@ -19,7 +19,7 @@ import { runWithToast, showConfirmation } from "../components/dialogs.tsx";
 import { bringBack, holdsFiles, restorePermission } from "../object/deletion.tsx";
 import { changeObject, contentOf, readCurrent } from "../object/writes.ts";
 import { requestJson, withQuery } from "../state/api.ts";
-import { useAsyncResult } from "../state/lists.ts";
+import { type AsyncResult, useAsyncResult } from "../state/lists.ts";
 import { selectedTime } from "../state/navigation.ts";
 import { permissionFor } from "../state/permissions.ts";
 import { t } from "../state/preferences.ts";
@@ -40,12 +40,24 @@ interface HistoryPage {
 const changesPerRound = 20;
 const requestsPerRound = 10;
 
+interface Versions {
+  readonly items: readonly HistoryItem[];
+  readonly isCut: boolean;
+}
+
+interface VersionQuery {
+  readonly rounds: number;
+  readonly time: string;
+  /** The last answer to this query. It stands while the object has no newer version. */
+  readonly known: Versions | undefined;
+}
+
 /** Reads until it has enough changes, and the one that was in effect at `time`. */
 async function readVersions(
   path: string,
-  { rounds, time }: { readonly rounds: number; readonly time: string },
+  { rounds, time, known }: VersionQuery,
   signal: AbortSignal,
-) {
+): Promise<Versions> {
   const items: HistoryItem[] = [];
   for (let next: string | undefined, requests = 1; ; requests++) {
     const page: HistoryPage = await requestJson(withQuery(path, { history: "true", limit: "200", continue: next }), {
@@ -54,6 +66,7 @@ async function readVersions(
     items.push(...page.items);
     next = page.metadata.continue;
     if (!next) return { items, isCut: false };
+    if (known && known.items[0]?.revision === items[0]?.revision) return known;
     const changes = versionChangesOf(items, false, true);
     const isEnough = changes.length >= rounds * changesPerRound || requests >= rounds * requestsPerRound;
     if (isEnough && (time === "" || changeAt(changes, time))) return { items, isCut: true };
@@ -64,9 +77,9 @@ export function HistoryTab({ resource, pageRef }: HistoryProps) {
   const path = objectPath(resource, pageRef);
   const time = selectedTime.value;
   const [rounds, setRounds] = useState(1);
-  const { value, error } = useAsyncResult(
+  const { value, error }: AsyncResult<Versions> = useAsyncResult(
     `${path} ${rounds} ${time}`,
-    (signal) => readVersions(path, { rounds, time }, signal),
+    (signal) => readVersions(path, { rounds, time, known: value }, signal),
     5_000,
   );
   const [hasStatus, setHasStatus] = useState(false);

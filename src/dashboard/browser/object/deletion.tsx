@@ -9,7 +9,7 @@ import { DescriptionList } from "../components/basics.tsx";
 import { showConfirmation } from "../components/dialogs.tsx";
 import { metadataListType, create, request, requestJson, withQuery } from "../state/api.ts";
 import { composition } from "../state/composition.ts";
-import { findResourceByName } from "../state/discovery.ts";
+import { discover, findResourceByName, listableResources } from "../state/discovery.ts";
 import { showToast } from "../state/messages.ts";
 import { hrefOf, listPageRefOf, navigateAfterSaving, route } from "../state/navigation.ts";
 import { isAllowed, kubunPermission, type Permission, permissionFor } from "../state/permissions.ts";
@@ -33,7 +33,8 @@ export async function askToDelete(props: KindViewProps): Promise<void> {
   const { kind } = resource;
   const { name = "", uid } = object.metadata;
   const owner = controllerOf(object);
-  const affected = await findAffected(props).catch(() => undefined);
+  const failures: unknown[] = [];
+  const affected = await findAffected(props, (error) => (failures.push(error), []));
   const act = async () => {
     // A row of a list has only the metadata.
     const last = await readCurrent(props).catch(() => undefined);
@@ -59,12 +60,11 @@ export async function askToDelete(props: KindViewProps): Promise<void> {
     <>
       {Object.hasOwn(t.deletionEffects, kind) && <p>{t.deletionEffects[kind as keyof typeof t.deletionEffects]}</p>}
       {owner && <p>{t.deletionReplaced(owner.kind, owner.name)}</p>}
-      {affected?.length !== 0 && (
-        <p>{affected ? (kind === "Node" ? t.deletionOnNode : t.deletionTakes) : t.deleteWarning}</p>
-      )}
+      {failures.length > 0 && <p>{t.deleteWarning}</p>}
+      {affected.length > 0 && <p>{kind === "Node" ? t.deletionOnNode : t.deletionTakes}</p>}
     </>
   );
-  const details = affected?.length ? <DescriptionList items={namesByKind(affected)} /> : undefined;
+  const details = affected.length > 0 ? <DescriptionList items={namesByKind(affected)} /> : undefined;
   showConfirmation({ title: t.deletePrompt(kind, name), text, details, verb: t.delete, isDangerous: true, act });
 }
 
@@ -77,26 +77,35 @@ export async function bringBack(resource: Resource, object: KubeObject): Promise
   return t.restored(name);
 }
 
-const workloads = [known.deployments, known.statefulSets, known.daemonSets, known.cronJobs, known.jobs, known.pods];
-const others = [known.persistentVolumeClaims, known.services, known.ingresses, known.configMaps, known.secrets];
+/** Kinds that the cluster keeps for its own use. */
+const bookkeeping = ["Event", "Endpoints", "EndpointSlice", "ControllerRevision", "Lease"];
 
-async function findAffected({ resource: { kind }, object }: KindViewProps): Promise<readonly KubeObject[]> {
+/** `orNone` stands in for each kind that cannot be listed. */
+async function findAffected(
+  { resource: { kind }, object }: KindViewProps,
+  orNone: (error: unknown) => readonly KubeObject[],
+): Promise<readonly KubeObject[]> {
   const { name = "", namespace = "" } = object.metadata;
-  if (kind === "Node") return [...(await list([known.pods], "", `spec.nodeName=${name}`)), ...(await volumesOn(name))];
-  if (kind === "CustomResourceDefinition") return list([findResourceByName(name)!], "");
-  if (kind !== "Namespace")
-    return dependentsOf(object, await list([...workloads, known.replicaSets, ...others], namespace));
-  const contents = await list([...workloads, ...others], name);
-  return contents.filter((each) => each.kind === "PersistentVolumeClaim" || !controllerOf(each));
+  const all = async (lists: readonly Promise<readonly KubeObject[]>[]) =>
+    (await Promise.all(lists.map((each) => each.catch(orNone)))).flat();
+  if (kind === "Node") return all([list(known.pods, "", `spec.nodeName=${name}`), volumesOn(name)]);
+  // A kind may have been added since the page loaded.
+  await discover();
+  const defined = kind === "CustomResourceDefinition" && findResourceByName(name);
+  if (defined) return all([list(defined, "")]);
+  const scope = kind === "Namespace" ? name : namespace;
+  const resources = listableResources().filter(
+    (each) => each.verbs.includes("delete") && !bookkeeping.includes(each.kind) && (each.namespaced || scope === ""),
+  );
+  const objects = await all(resources.map((each) => list(each, scope)));
+  if (kind !== "Namespace") return dependentsOf(object, objects);
+  return objects.filter((each) => each.kind === "PersistentVolumeClaim" || !controllerOf(each));
 }
 
-async function list(resources: readonly Resource[], namespace: string, fieldSelector?: string): Promise<KubeObject[]> {
-  const listOne = async (resource: Resource) => {
-    const path = withQuery(collectionPath(resource, namespace), { fieldSelector });
-    const { items } = await requestJson<KubeList>(path, { accept: metadataListType });
-    return items.map(({ metadata }) => ({ apiVersion: groupVersion(resource), kind: resource.kind, metadata }));
-  };
-  return (await Promise.all(resources.map(listOne))).flat();
+async function list(resource: Resource, namespace: string, fieldSelector?: string): Promise<readonly KubeObject[]> {
+  const path = withQuery(collectionPath(resource, namespace), { fieldSelector });
+  const { items } = await requestJson<KubeList>(path, { accept: metadataListType });
+  return items.map(({ metadata }) => ({ apiVersion: groupVersion(resource), kind: resource.kind, metadata }));
 }
 
 async function volumesOn(node: string): Promise<readonly KubeObject[]> {

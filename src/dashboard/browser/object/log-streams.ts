@@ -19,6 +19,8 @@ interface NodeLink {
   /** Aborts when the node stops answering. Absent before the first answer. */
   up?: AbortController | undefined;
   isSilent: boolean;
+  /** Resolves when the next probe ends. */
+  probed: PromiseWithResolvers<void>;
 }
 
 interface Stream {
@@ -72,7 +74,7 @@ export class LogStreams {
 
   /** Runs while the node has a stream. */
   async #probe(node: string): Promise<void> {
-    const link: NodeLink = { isSilent: false };
+    const link: NodeLink = { isSilent: false, probed: Promise.withResolvers() };
     this.#links.set(node, link);
     for (; ; await sleep(clock, probePauseMs)) {
       const own = [...this.#streams.values()].map(({ source }) => source).filter((each) => nodeOf(each) === node);
@@ -85,6 +87,8 @@ export class LogStreams {
       );
       if (link.isSilent) link.up?.abort();
       link.up = link.isSilent ? undefined : (link.up ?? new AbortController());
+      link.probed.resolve();
+      link.probed = Promise.withResolvers();
     }
     this.#links.delete(node);
   }
@@ -97,12 +101,11 @@ export class LogStreams {
     const reader = new LogReader(`${pod.metadata.name}/${container}`);
     const path = withQuery(logPathOf(stream.source), { timestamps: "true", tailLines: String(tailLines) });
     const url = (query: Record<string, string>) => withQuery(path, { sinceTime: reader.resume(), ...query });
-    for (let readState = "", pauseMs = 0; !stream.end.signal.aborted; await sleep(clock, pauseMs)) {
+    for (let readState = ""; !stream.end.signal.aborted; await sleep(clock, 1_000)) {
+      const link = this.#links.get(nodeOf(stream.source))!;
+      while (link.up === undefined) await link.probed.promise;
       const { state, isRunning } = stream.source;
-      const { up } = this.#links.get(nodeOf(stream.source)) ?? {};
-      pauseMs = up ? 1_000 : 50;
-      if (up === undefined) continue;
-      const signal = AbortSignal.any([stream.end.signal, up.signal, watchLifetime()]);
+      const signal = AbortSignal.any([stream.end.signal, link.up.signal, watchLifetime()]);
       try {
         if (state !== readState) {
           const response = await request(url({ previous: isPrevious ? "true" : "" }), { signal });

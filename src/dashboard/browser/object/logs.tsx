@@ -1,5 +1,6 @@
 /** A live, merged log view of all containers in a set of pods. */
 import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
+import { ApiError } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { sleep } from "#lib/base/index.ts";
 import { filterMatcherOf, sortedBy } from "../../model/filter.ts";
@@ -70,7 +71,7 @@ export function Logs({ name, pods }: { readonly name: string; readonly pods: Lis
           <span>{t.lineCount(shown.length)}</span> {found.isPending ? t.searching : isCut && t.earlierLinesHidden}
         </span>
       </div>
-      <ErrorNotice error={pods.error ?? error} />
+      <ErrorNotice error={pods.error ?? error ?? found.error} />
       {silentNodes.length > 0 && <Notice tone="busy">{t.logsOfSilentNodes(silentNodes.join(", "))}</Notice>}
       {sources.length > streamsMax && <Notice tone="idle">{t.someStreams(streamsMax, sources.length)}</Notice>}
       {pods.isComplete ? (
@@ -92,7 +93,9 @@ function useSearch(pods: readonly Pod[], filter: string) {
     await sleep(clock, typingPauseMs);
     return composition.searchLogs(pods, word!, signal);
   });
-  return { value, isPending: key !== undefined && (value ?? error) === undefined };
+  const isPending = key !== undefined && (value ?? error) === undefined;
+  // A simulated cluster keeps no log history, so the page has all that there is.
+  return { value, isPending, error: error instanceof ApiError && error.code === 404 ? undefined : error };
 }
 
 /** Lines from deleted pods are kept until `view` changes. */

@@ -35,9 +35,9 @@ async function diagnose(): Promise<Outage["type"] | undefined> {
   return isReady ? undefined : isAlive ? "noQuorum" : "unreachable";
 }
 
-export async function watchConnection(isSignedIn: () => boolean): Promise<never> {
-  for (let sinceMs = clock.now(); ; await sleep(clock, isSignedIn() ? pauseMs : 100)) {
-    if (document.hidden || !isSignedIn()) continue;
+export async function watchConnection(): Promise<never> {
+  for (let sinceMs = clock.now(); ; await sleep(clock, pauseMs)) {
+    if (document.hidden) continue;
     const type = await diagnose();
     if (type === undefined) sinceMs = clock.now();
     if (type === outage.peek()?.type) continue;

@@ -1,6 +1,7 @@
 /** What the user may do, so that the pages offer nothing else. The server still decides. */
 import { type Signal, signal } from "@preact/signals";
 import type { ResourceAttributes, SelfSubjectAccessReview } from "#api/types/authorization.v1.ts";
+import { sleep } from "#lib/base/index.ts";
 import { type Resource, wellKnownResources } from "../../model/resources.ts";
 import { create } from "./api.ts";
 import { clock } from "./clock.ts";
@@ -21,8 +22,9 @@ export const kubunPermission = (verb: string, resource: string): Permission => (
 export const deployPermission = (): Permission =>
   permissionFor("create", wellKnownResources.deployments, { namespace: chosenNamespace.value });
 
-const answers = new Map<string, { readonly answer: Signal<boolean | undefined>; expiryMs: number }>();
+const answers = new Map<string, Signal<boolean | undefined>>();
 const answerLifeMs = 60_000;
+const retryMs = 5_000;
 
 /** Returns undefined until the server has answered. A component that calls this re-renders with the answer. */
 export function mayDo(permission: Permission): boolean | undefined {
@@ -30,19 +32,31 @@ export function mayDo(permission: Permission): boolean | undefined {
   const general = "path" in permission || !permission.name ? false : mayDo({ ...permission, name: undefined });
   if (general !== false) return general;
   const key = JSON.stringify(permission);
-  const entry = answers.get(key) ?? { answer: signal(undefined), expiryMs: -Infinity };
-  answers.set(key, entry);
-  if (entry.expiryMs < clock.monotonicMs()) {
-    entry.expiryMs = clock.monotonicMs() + answerLifeMs;
-    void isAllowed(permission).then((isYes) => (entry.answer.value = isYes));
+  if (!answers.has(key)) void renewWhileShown(key, permission);
+  return answers.get(key)!.value;
+}
+
+async function renewWhileShown(key: string, permission: Permission): Promise<void> {
+  let isShown = false;
+  const answer = signal<boolean | undefined>(undefined, {
+    watched: () => (isShown = true),
+    unwatched: () => (isShown = false),
+  });
+  answers.set(key, answer);
+  for (;;) {
+    const isYes = await review(permission);
+    answer.value = isYes ?? answer.peek() ?? true;
+    await sleep(clock, isYes === undefined ? retryMs : answerLifeMs);
+    if (!isShown) return void answers.delete(key);
   }
-  return entry.answer.value;
 }
 
 /** Assumes yes if the server does not say. */
-export async function isAllowed(permission: Permission): Promise<boolean> {
+export const isAllowed = async (permission: Permission): Promise<boolean> => (await review(permission)) ?? true;
+
+async function review(permission: Permission): Promise<boolean | undefined> {
   const spec = "path" in permission ? { nonResourceAttributes: permission } : { resourceAttributes: permission };
   const path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
-  const review = await create<SelfSubjectAccessReview>(path, { metadata: {}, spec }).catch(() => undefined);
-  return review?.status?.allowed ?? true;
+  const reviewed = await create<SelfSubjectAccessReview>(path, { metadata: {}, spec }).catch(() => undefined);
+  return reviewed?.status?.allowed;
 }
