@@ -4,7 +4,8 @@ import { connect } from "node:net";
 import { once } from "node:events";
 import { join } from "node:path";
 import { AwsClient } from "aws4fetch";
-import { cachedCondaBinary, cachedTool } from "#scripts/tools.ts";
+import { mustRun } from "#scripts/run.ts";
+import { cachedCondaBinary, cachedTool, debianArchitecture } from "#scripts/tools.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePort } from "../support/free-ports.ts";
 import { testDirectory } from "../support/test-directory.ts";
@@ -69,6 +70,28 @@ export async function startMinio(certificates = testDirectory()) {
       return response.ok ? response : Promise.reject(new Error(await response.text()));
     });
   return { ...program, request };
+}
+
+/** Serves SFTP as the user `nobody`. Needs root. */
+export async function startSshd() {
+  const directory = sharedDirectory();
+  for (const key of ["host", "user"])
+    await mustRun([...asNobody, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", join(directory, key)]);
+  const port = freePort();
+  const settings = [
+    `ListenAddress 127.0.0.1:${port}`,
+    `AuthorizedKeysFile ${directory}/user.pub`,
+    "StrictModes no",
+    "PidFile none",
+  ];
+  writeFileSync(join(directory, "config"), [...settings, "Subsystem sftp internal-sftp"].join("\n"));
+  const sshd = cachedTool("sshd")!;
+  const user = [...withFile("/etc/passwd", "sftp:*:65534:65534::/:/bin/sh\n"), ...asNobody];
+  const command = [...user, sshd, "-D", "-e", "-f", join(directory, "config"), "-h", join(directory, "host")];
+  const program = await startProgram(command, port, { LD_LIBRARY_PATH: join(sshd, "../../lib", debianArchitecture) });
+  const read = (name: string) => readFileSync(join(directory, name), "utf8");
+  const credentials = { sshKey: read("user"), knownHosts: `[127.0.0.1]:${port} ${read("host.pub")}` };
+  return { ...program, origin: `sftp://sftp@127.0.0.1:${port}`, credentials };
 }
 
 export function startNtfy(settings: Record<string, string> = {}) {

@@ -4,13 +4,12 @@ import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import { createRestic, serveRepository } from "#features/backup/restic/io.ts";
-import { mustRun } from "#scripts/run.ts";
 import { fastResticDirectory } from "#scripts/test/fast-restic.ts";
-import { cachedTool, debianArchitecture } from "#scripts/tools.ts";
+import { cachedTool } from "#scripts/tools.ts";
 import { freePort } from "../support/free-ports.ts";
 import { cannotRun, noCondaPackage, noRoot, noTool } from "../support/skip.ts";
 import { testDirectory } from "../support/test-directory.ts";
-import { asNobody, s3Keys, sharedDirectory, startMinio, startProgram, withFile } from "./programs.ts";
+import { s3Keys, sharedDirectory, startMinio, startProgram, startSshd } from "./programs.ts";
 
 interface Target {
   readonly urlOf: (name: string) => string;
@@ -21,27 +20,6 @@ const stack = new AsyncDisposableStack();
 const targets = new Map<string, Target>();
 const root = sharedDirectory();
 let bucket: Bun.S3Client;
-
-async function startSshd(): Promise<Target> {
-  const directory = sharedDirectory();
-  for (const key of ["host", "user"])
-    await mustRun([...asNobody, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", join(directory, key)]);
-  const port = freePort();
-  const settings = [
-    `ListenAddress 127.0.0.1:${port}`,
-    `AuthorizedKeysFile ${directory}/user.pub`,
-    "StrictModes no",
-    "PidFile none",
-  ];
-  fs.writeFileSync(join(directory, "config"), [...settings, "Subsystem sftp internal-sftp"].join("\n"));
-  const sshd = cachedTool("sshd")!;
-  const user = [...withFile("/etc/passwd", "sftp:*:65534:65534::/:/bin/sh\n"), ...asNobody];
-  const command = [...user, sshd, "-D", "-e", "-f", join(directory, "config"), "-h", join(directory, "host")];
-  stack.use(await startProgram(command, port, { LD_LIBRARY_PATH: join(sshd, "../../lib", debianArchitecture) }));
-  const read = (name: string) => fs.readFileSync(join(directory, name), "utf8");
-  const credentials = { sshKey: read("user"), knownHosts: `[127.0.0.1]:${port} ${read("host.pub")}` };
-  return { urlOf: (name) => `sftp://sftp@127.0.0.1:${port}/${root}/${name}`, credentials };
-}
 
 async function startRestServer(...flags: string[]): Promise<Target> {
   const port = freePort();
@@ -63,6 +41,7 @@ async function startTargets(): Promise<void> {
     },
   });
   stack.defer(() => node.stop(true));
+  const sshd = stack.use(await startSshd());
   const credentials = { AWS_ACCESS_KEY_ID: s3Keys.accessKeyId, AWS_SECRET_ACCESS_KEY: s3Keys.secretAccessKey };
   targets
     .set("directory", { urlOf: (name) => join(root, name) })
@@ -70,7 +49,7 @@ async function startTargets(): Promise<void> {
     .set("REST", await startRestServer())
     .set("append-only", await startRestServer("--append-only"))
     .set("S3", { urlOf: (name) => `s3:${minio.origin}/bucket/${name}`, credentials })
-    .set("SFTP", await startSshd());
+    .set("SFTP", { urlOf: (name) => `${sshd.origin}/${root}/${name}`, credentials: sshd.credentials });
 }
 
 /** Returns a repository's files of one type, the largest first. */

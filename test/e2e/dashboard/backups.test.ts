@@ -15,9 +15,10 @@ import { join } from "node:path";
 import { translations } from "#cmd/dashboard/translations.ts";
 import { mustRun } from "#scripts/run.ts";
 import { cachedTool } from "#scripts/tools.ts";
+import { s3Keys, sharedDirectory, startMinio, startSshd } from "../../outside/programs.ts";
 import { type Browser, launchBrowser, type Page } from "../../support/browser.ts";
 import { eventually } from "../../support/eventually.ts";
-import { cannotRun, noTool } from "../../support/skip.ts";
+import { cannotRun, noCondaPackage, noTool } from "../../support/skip.ts";
 import { Cluster, skipReason } from "../harness.ts";
 import { busyboxImage, importBusybox } from "../images.ts";
 import {
@@ -257,4 +258,38 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("backups and undo in 
     expect([...received]).toEqual([`Basic ${btoa("jane:sesame")}`]);
     await inspect(page, "backup-refused", 1000);
   }, 120_000);
+
+  async function backUpTo(kind: string, address: string, credentials: Record<string, string>): Promise<void> {
+    await goTo(page, "backups");
+    await goTo(page, "backups/setup");
+    await page.getByLabel(t.backupTarget, { exact: true }).selectOption(kind);
+    await page.getByLabel(t.backupAddress).fill(address);
+    for (const [label, value] of Object.entries(credentials)) await page.getByLabel(label).fill(value);
+    await press(t.backUpNow);
+    await confirm(t.backUpNow);
+    await page.getByText(t.backupOutcomes.Completed).waitFor({ timeout: 240_000 });
+  }
+
+  test.skipIf(cannotRun(noCondaPackage("minio-server")))("the form backs up to S3", async () => {
+    await using minio = await startMinio();
+    await minio.request(`${minio.origin}/bucket`, { method: "PUT" });
+    await backUpTo("s3", `${minio.origin}/bucket`, {
+      [t.backupCredentials.AWS_ACCESS_KEY_ID]: s3Keys.accessKeyId,
+      [t.backupCredentials.AWS_SECRET_ACCESS_KEY]: s3Keys.secretAccessKey,
+    });
+    expect(await (await minio.request(`${minio.origin}/bucket`)).text()).toContain("_cluster/snapshots/");
+  });
+
+  test.skipIf(cannotRun(noTool("sshd"), !Bun.which("ssh") && "ssh is not installed"))(
+    "the form backs up over SFTP",
+    async () => {
+      await using sshd = await startSshd();
+      const directory = sharedDirectory();
+      await backUpTo("sftp", `${sshd.origin}/${directory}`, {
+        [t.backupCredentials.sshKey]: sshd.credentials.sshKey,
+        [t.backupCredentials.knownHosts]: sshd.credentials.knownHosts,
+      });
+      expect(readdirSync(join(directory, "_cluster/snapshots"))).not.toBeEmpty();
+    },
+  );
 });

@@ -48,6 +48,19 @@ test.each([
   expect(output.includes("may ignore")).toBe(count > 0);
 });
 
+test("up --acme-email turns on Let's Encrypt, but not in a dry run or for a tenant", async () => {
+  const { ingressClasses } = resourceReferences;
+  const email = async () =>
+    (await cluster.client.get(ingressClasses, { name: "kubun" })).metadata.annotations?.["kubun.dev/acme-email"];
+  const up = `${writeProject("public", { image: "a", "x-kubun": { host: "shop.example.com", port: 80 } })} up -d`;
+  expect(await agent(up)).toContain("add --acme-email");
+  await agent(`${up} --acme-email me@example.com --dry-run`);
+  const refusal = await agent(`${up} --acme-email jane@example.com`, 1, await addTenant("public", "edit"));
+  expect([refusal, await email()]).toEqual([expect.stringContaining("ingressclasses"), undefined]);
+  expect(await agent(`${up} --acme-email me@example.com`)).toContain("all hosts get certificates");
+  expect(await email()).toBe("me@example.com");
+});
+
 test("history shows changes that no release has recorded", async () => {
   const project = await deploy({ web: {} });
   const { namespace } = project;

@@ -36,7 +36,7 @@ const builders = ["docker", "podman", "buildah"];
 const builderDefaults = { BUILDAH_FORMAT: "docker", BUILDAH_LAYERS: "true" };
 
 /** Passes over a Docker client without a daemon, unless there is no other builder. */
-async function findBuilder(): Promise<string | undefined> {
+export async function findBuilder(): Promise<string | undefined> {
   const [first, second] = builders.filter((each) => Bun.which(each));
   if (first !== "docker" || second === undefined) return first;
   return runProgram([first, "info"], { timeoutMs: 20_000 }).then(
