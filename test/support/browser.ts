@@ -1,5 +1,5 @@
 /** Chromium and Firefox, driven by Playwright, and the accessibility rules of axe. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import axe from "axe-core";
@@ -20,7 +20,10 @@ export async function launchFirefox(executablePath: string, gtkPath: string): Pr
   const { firefox } = (await import("playwright-firefox-core")) as unknown as typeof Playwright;
   const env = environmentOf(gtkPath);
   const LD_LIBRARY_PATH = `${dirname(executablePath)}:${env.LD_LIBRARY_PATH}`;
-  return firefox.launch({ channel: "moz-firefox", executablePath, env: { ...env, LD_LIBRARY_PATH } });
+  // Pages may read only the usual font directories.
+  const fonts = resolve(gtkPath, "../../../../usr/share/fonts");
+  const firefoxUserPrefs = { "security.sandbox.content.read_path_whitelist": `${realpathSync(fonts)}/,${fonts}/` };
+  return firefox.launch({ channel: "moz-firefox", executablePath, firefoxUserPrefs, env: { ...env, LD_LIBRARY_PATH } });
 }
 
 function environmentOf(toolPath: string) {
