@@ -72,7 +72,7 @@ export const backupEnglish = {
     Deleting: "Deleting",
   },
   backUpNow: "Back up now",
-  backUpPrompt: (location: string) => `Back up to ${location} now?`,
+  backUpPrompt: (location: string) => `Back up to ${location === "nodes" ? "the other nodes" : location} now?`,
   backUpText: "Pods that write to a local volume may be paused briefly.",
   verify: "Verify",
   verified: "Verified",

@@ -68,7 +68,7 @@ export const backupKorean: typeof backupEnglish = {
     Deleting: "삭제 중",
   },
   backUpNow: "지금 백업",
-  backUpPrompt: (location: string) => `지금 ${location}에 백업할까요?`,
+  backUpPrompt: (location: string) => `지금 ${location === "nodes" ? "다른 노드" : location}에 백업할까요?`,
   backUpText: "로컬 볼륨에 쓰는 파드가 잠시 멈출 수 있습니다.",
   verify: "검증",
   verified: "검증됨",

@@ -21,7 +21,7 @@ export function Standby({ replication, directory }: VolumeListRow) {
   const parts = [standby, phase !== "Current" && t.replicationPhases[phase], lag];
   return (
     <StatusBadge tone={phase === "Current" && message === undefined ? "good" : "busy"}>
-      {parts.filter(Boolean).join(", ")}
+      <span title={message}>{parts.filter(Boolean).join(", ")}</span>
     </StatusBadge>
   );
 }
