@@ -201,6 +201,7 @@ export async function ensureCommands(name: CommandPackage): Promise<void> {
 const condaPackages = {
   firefox: { version: "157.0", binary: "FirefoxApp/firefox" },
   "kubernetes-server": { version: "1.34.3", binary: "kube-apiserver" },
+  "kubernetes-helm": { version: "4.2.0", binary: "helm" },
   gitea: { version: "1.25.5", binary: "gitea" },
   "minio-server": { version: "2025.01.20.14.49.07", binary: "minio" },
   ntfy: { version: "2.21.0", binary: "ntfy" },

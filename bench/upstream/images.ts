@@ -29,7 +29,7 @@ interface Image {
   readonly command: readonly string[];
 }
 
-async function writeImage(path: string, { name, layer, command }: Image): Promise<void> {
+export async function writeImage(path: string, { name, layer, command }: Image): Promise<void> {
   const config = {
     architecture: architecture() === "x64" ? "amd64" : "arm64",
     os: "linux",

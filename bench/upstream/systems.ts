@@ -96,7 +96,7 @@ async function prepareKubun(directory: string): Promise<SystemUnderTest> {
     startControlPlane: () => agent.start(),
     async stop() {
       await agent.kill("SIGTERM");
-      await mustRun([agentPath, "reset", "--yes"]);
+      await mustRun([agentPath, "reset", "--yes", "--delete-volumes"]);
     },
   };
 }

@@ -18,16 +18,21 @@ const memorySamples = 15;
 const isTracer = (command: string): boolean => /^perf | perf$/.test(command);
 const isWorkload = (command = ""): boolean => command.startsWith(busyboxPath);
 
+export interface SystemCgroup {
+  readonly cpuMs: () => number;
+  readonly pids: () => readonly number[];
+  /** Cheap enough to sample during a transfer, unlike PSS. */
+  readonly anonymousMegabytes: () => number;
+}
+
 /**
- * Moves the system's processes into one cgroup, and measures them for `seconds`. The cgroup also counts short-lived
- * children, such as the runc of an exec probe, but no containers, because runtimes move those to their own cgroups.
+ * Moves the system's processes into one cgroup. The cgroup also counts short-lived children, such as the runc of an
+ * exec probe, but no containers, because runtimes move those to their own cgroups.
  */
-export async function measureUsage(directory: string, seconds: number): Promise<Usage> {
+export function adoptSystemProcesses(directory: string): SystemCgroup {
   const isV2 = existsSync("/sys/fs/cgroup/cgroup.controllers");
   const cgroup = join("/sys/fs/cgroup", isV2 ? "" : "cpuacct", cgroupRootOf(directory), "system");
   const read = (file: string) => readFileSync(join(cgroup, file), "utf8");
-  const cpuMs = () =>
-    isV2 ? Number(/usage_usec (\d+)/.exec(read("cpu.stat"))![1]) / 1e3 : Number(read("cpuacct.usage")) / 1e6;
   mkdirSync(cgroup, { recursive: true });
   for (const pid of systemPids()) {
     unlessExited(() => {
@@ -35,7 +40,19 @@ export async function measureUsage(directory: string, seconds: number): Promise<
       if (!isInContainer) writeFileSync(join(cgroup, "cgroup.procs"), String(pid));
     });
   }
+  const pids = () => (read("cgroup.procs").match(/\d+/g) ?? []).map(Number);
+  const kilobytesOf = (pid: number) =>
+    Number(unlessExited(() => /RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) ?? 0);
+  return {
+    cpuMs: () =>
+      isV2 ? Number(/usage_usec (\d+)/.exec(read("cpu.stat"))![1]) / 1e3 : Number(read("cpuacct.usage")) / 1e6,
+    pids,
+    anonymousMegabytes: () => pids().reduce((sum, pid) => sum + kilobytesOf(pid), 0) / 1024,
+  };
+}
 
+export async function measureUsage(directory: string, seconds: number): Promise<Usage> {
+  const { cpuMs, pids } = adoptSystemProcesses(directory);
   const start = { cpuMs: cpuMs(), ms: performance.now() };
   const megabytes: number[] = [];
   while (megabytes.length < memorySamples) {
@@ -44,9 +61,9 @@ export async function measureUsage(directory: string, seconds: number): Promise<
   }
   const cpuPercent = (100 * (cpuMs() - start.cpuMs)) / (performance.now() - start.ms);
   const commands = commandsByPid();
-  const members = read("cgroup.procs").match(/\d+/g) ?? [];
-  if (members.length === 0 || members.some((pid) => isWorkload(commands.get(Number(pid)))))
-    throw new Error(`cannot separate the system's CPU time from the workload's in ${cgroup}`);
+  const members = pids();
+  if (members.length === 0 || members.some((pid) => isWorkload(commands.get(pid))))
+    throw new Error("cannot separate the system's CPU time from the workload's");
   return { memoryMegabytes: quantile(megabytes, 0.5), cpuPercent };
 }
 

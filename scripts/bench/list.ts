@@ -82,6 +82,30 @@ export const benchmarks: readonly Benchmark[] = [
     recordsItself: true,
   },
   {
+    name: "breadth",
+    title: "Each feature beside its peer",
+    about:
+      "A gap above 1 is a missed goal, and the worst comes first. CPU time and memory are the server's. [The benchmark's description](../docs/guides/benchmarks.md#each-feature) has the goals and the setup.",
+    tables: [
+      {
+        list: ["rows"],
+        columns: {
+          work: "work",
+          input: "input",
+          client: "client",
+          seconds: "s",
+          cpuSeconds: "CPU, s",
+          megabytes: "memory, MB",
+          peer: "peer",
+          peerSeconds: "peer, s",
+          peerCpuSeconds: "peer's CPU, s",
+          peerMegabytes: "peer's memory, MB",
+          gap: "gap",
+        },
+      },
+    ],
+  },
+  {
     name: "in-use",
     title: "A cluster in use",
     isHeadline: true,
