@@ -162,13 +162,16 @@ const compressLarge =
     const isReady =
       !(isLarge || isWatchList(context, response)) ||
       response.headers.has("content-encoding") ||
+      context.isProxied ||
       context.mountedApi !== undefined;
     if (isReady || !acceptsGzip(context.request.headers.get("accept-encoding"))) return response;
     const headers = new Headers(response.headers);
     headers.set("content-encoding", "gzip");
     headers.append("vary", "Accept-Encoding");
     if (!isLarge) return new Response(gzipStream(response.body!), { headers });
-    const body = await gzip(new Uint8Array(await response.arrayBuffer()));
+    const plain = await response.bytes();
+    const body = await gzip(plain);
+    if (body === undefined) return new Response(plain, response);
     headers.set("content-length", String(body.length));
     return new Response(body, { status: response.status, headers });
   };

@@ -54,6 +54,8 @@ export interface RequestContext {
   readonly isUpgradable: boolean;
   /** Set by a handler that accepts an upgrade. Its Response is then not sent. */
   tunnel: Tunnel | undefined;
+  /** Set by a handler whose response comes from another server, and so may be of any size. */
+  isProxied: boolean;
 }
 
 /** Known once the body has been read. */
@@ -127,6 +129,7 @@ export function createRequestContext(
     eventLoop,
     offloader,
     tunnel: undefined,
+    isProxied: false,
   };
 }
 

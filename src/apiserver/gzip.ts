@@ -1,12 +1,18 @@
 /** Compresses off the main thread. Level 1 is fast and already shrinks object lists to a tenth. */
 import { promisify } from "node:util";
-import { constants, crc32, deflateRaw, gzip as gzipCallback } from "node:zlib";
+import { constants, crc32, deflateRaw, deflateRawSync, gzip as gzipCallback } from "node:zlib";
 
 const compress = promisify(gzipCallback);
 const deflate = promisify(deflateRaw);
 const level = 1;
 
-export async function gzip(bytes: Uint8Array): Promise<Uint8Array<ArrayBuffer>> {
+const sampling = { count: 4, bytes: 4096, shareMax: 0.6 };
+
+/** Returns undefined if samples shrink little. Random data, such as that of Secrets, is also the slowest to deflate. */
+export async function gzip(bytes: Uint8Array): Promise<Uint8Array<ArrayBuffer> | undefined> {
+  const starts = Array.from({ length: sampling.count }, (_, index) => ((index + 0.5) * bytes.length) / sampling.count);
+  const sample = Buffer.concat(starts.map((start) => bytes.subarray(start).subarray(0, sampling.bytes)));
+  if (deflateRawSync(sample, { level }).length > sampling.shareMax * sample.length) return undefined;
   return new Uint8Array(await compress(bytes, { level }));
 }
 

@@ -68,6 +68,7 @@ export class Aggregator {
     const { request, url, user, isUpgradable } = context;
     const { method, headers, signal } = request;
     const body = await bodyOf(context);
+    context.isProxied = true;
     const passed = { method, path: url.pathname, query: url.search, headers, body, user, signal };
     try {
       if (isUpgradable && headers.has("upgrade")) {

@@ -85,6 +85,7 @@ function serveLikeKubelet(own: KeyPair, clients: KeyPair): Server<{ readonly pro
     fetch(request, server) {
       const url = new URL(request.url);
       if (url.pathname.startsWith("/containerLogs/")) return logs(url);
+      if (url.pathname === "/large") return new Response("a".repeat(1e6));
       if (url.searchParams.get("command") === "refuse") {
         return Response.json(
           { kind: "Status", code: 400, reason: "BadRequest", message: "container is not running" },
@@ -137,6 +138,14 @@ test("nodes/proxy reaches the kubelet, even with an explicit port", async () => 
     const { text } = await api.call("GET", `/api/v1/nodes/${name}/proxy/containerLogs/a/b/c`);
     expect(text).toBe("/containerLogs/a/b/c\n");
   }
+});
+
+test("a proxied response is passed on as it arrives, and is not compressed", async () => {
+  const request = new Request("https://api.test/api/v1/nodes/n1/proxy/large", {
+    headers: { "accept-encoding": "gzip" },
+  });
+  const response = await api.server.handle(request, { username: "admin", groups: ["system:masters"] });
+  expect([response.headers.get("content-encoding"), (await response.text()).length]).toEqual([null, 1e6]);
 });
 
 describe("pods/log", () => {

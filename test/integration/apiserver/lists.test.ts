@@ -257,6 +257,16 @@ describe("response formats", () => {
     expect([code, body.reason]).toEqual([415, "UnsupportedMediaType"]);
   });
 
+  test("a large response of random data is not compressed", async () => {
+    await using api = await startServer();
+    const binaryData = { blob: crypto.getRandomValues(new Uint8Array(200_000)).toBase64() };
+    await api.call("POST", defaultConfigMapsPath, { ...configMap("random"), binaryData });
+    const request = new Request(`https://api.test${defaultConfigMapsPath}`, { headers: { "accept-encoding": "gzip" } });
+    const response = await api.server.handle(request, { username: "admin", groups: ["system:masters"] });
+    expect(response.headers.get("content-encoding")).toBeNull();
+    expect((await response.text()).includes(binaryData.blob)).toBe(true);
+  });
+
   test("large responses are compressed for clients that accept gzip", async () => {
     await using api = await startServer({ limits: { gzipBytesMin: 1000 } });
     for (let index = 0; index < 10; index++) await api.call("POST", defaultConfigMapsPath, configMap(`n${index}`));

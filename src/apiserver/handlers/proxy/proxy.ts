@@ -27,6 +27,7 @@ import { admitVirtualObject, type ResourceRequest } from "../request.ts";
 
 export async function handleProxy(request: ResourceRequest, subresource: Subresource): Promise<Response> {
   const { context, definition } = request;
+  context.isProxied = true;
   const response = await forward(request, subresource);
   return sandboxed(response, context, splitProxyPath(context.url.pathname, definition.plural).own);
 }

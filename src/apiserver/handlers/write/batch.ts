@@ -209,6 +209,7 @@ function itemContext(
     info,
     warnings: [],
     tunnel: undefined,
+    isProxied: false,
     isUpgradable: false,
     request: requestOf(method, contentType),
     item: { content: body, answer: undefined },
