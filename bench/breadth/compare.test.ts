@@ -2,7 +2,12 @@ import { expect, test } from "bun:test";
 import { compareSamples } from "./compare.ts";
 
 const sample = (system: string, work: string, seconds: number, more: object = {}) => ({
-  ...{ system, work, seconds, input: "1 MB", client: "kubectl", clientCpuSeconds: 0 },
+  system,
+  work,
+  seconds,
+  input: "1 MB",
+  client: "kubectl",
+  clientCpuSeconds: 0,
   ...more,
 });
 

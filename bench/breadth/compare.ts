@@ -1,14 +1,7 @@
 /** Pairs kubun's samples with their peers', and sorts them by their distance from the goal. Pure. */
 import type { Sample } from "./stage.ts";
 
-export interface BreadthRow {
-  readonly work: string;
-  readonly input: string;
-  readonly client: string;
-  readonly seconds: number;
-  readonly cpuSeconds: number | undefined;
-  readonly clientCpuSeconds: number;
-  readonly megabytes: number | undefined;
+export interface BreadthRow extends Omit<Sample, "system"> {
   readonly peer: string | undefined;
   readonly peerSeconds: number | undefined;
   readonly peerCpuSeconds: number | undefined;
@@ -22,13 +15,14 @@ export function compareSamples(samples: readonly Sample[]): readonly BreadthRow[
   const rows = samples
     .filter(({ system }) => system === "kubun")
     .map((own) => {
-      const { work, input, client, seconds, cpuSeconds, clientCpuSeconds, megabytes } = own;
+      const { system: _, ...figures } = own;
+      const { work, input, client } = own;
       const peers = samples
         .filter((each) => each.system !== "kubun" && each.work === work && each.input === input)
         .toSorted((a, b) => a.seconds - b.seconds);
       const peer = peers.find((each) => each.client === client) ?? peers.at(0);
       return {
-        ...{ work, input, client, seconds, cpuSeconds, clientCpuSeconds, megabytes },
+        ...figures,
         peer: peer?.system,
         peerSeconds: peer?.seconds,
         peerCpuSeconds: peer?.cpuSeconds,

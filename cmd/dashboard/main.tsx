@@ -17,7 +17,9 @@ import { composition } from "./composition.ts";
 function App() {
   const current = session.value;
   // Signing out reloads the page.
-  useEffect(() => void (current.type === "signedIn" && watchConnection()), [current.type]);
+  useEffect(() => {
+    if (current.type === "signedIn") void watchConnection();
+  }, [current.type]);
   if (current.type === "signedIn") return <Shell key={language.value} account={<Account user={current.user} />} />;
   return current.type === "signedOut" ? <SignIn key={language.value} reason={current.reason} /> : null;
 }

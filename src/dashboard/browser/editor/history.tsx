@@ -19,7 +19,7 @@ import { runWithToast, showConfirmation } from "../components/dialogs.tsx";
 import { bringBack, holdsFiles, restorePermission } from "../object/deletion.tsx";
 import { changeObject, contentOf, readCurrent } from "../object/writes.ts";
 import { requestJson, withQuery } from "../state/api.ts";
-import { type AsyncResult, useAsyncResult } from "../state/lists.ts";
+import { useAsyncResult } from "../state/lists.ts";
 import { selectedTime } from "../state/navigation.ts";
 import { permissionFor } from "../state/permissions.ts";
 import { t } from "../state/preferences.ts";
@@ -77,9 +77,9 @@ export function HistoryTab({ resource, pageRef }: HistoryProps) {
   const path = objectPath(resource, pageRef);
   const time = selectedTime.value;
   const [rounds, setRounds] = useState(1);
-  const { value, error }: AsyncResult<Versions> = useAsyncResult(
+  const { value, error } = useAsyncResult(
     `${path} ${rounds} ${time}`,
-    (signal) => readVersions(path, { rounds, time, known: value }, signal),
+    (signal): Promise<Versions> => readVersions(path, { rounds, time, known: value }, signal),
     5_000,
   );
   const [hasStatus, setHasStatus] = useState(false);

@@ -33,8 +33,11 @@ export async function askToDelete(props: KindViewProps): Promise<void> {
   const { kind } = resource;
   const { name = "", uid } = object.metadata;
   const owner = controllerOf(object);
-  const failures: unknown[] = [];
-  const affected = await findAffected(props, (error) => (failures.push(error), []));
+  let isIncomplete = false;
+  const affected = await findAffected(props, () => {
+    isIncomplete = true;
+    return [];
+  });
   const act = async () => {
     // A row of a list has only the metadata.
     const last = await readCurrent(props).catch(() => undefined);
@@ -60,7 +63,7 @@ export async function askToDelete(props: KindViewProps): Promise<void> {
     <>
       {Object.hasOwn(t.deletionEffects, kind) && <p>{t.deletionEffects[kind as keyof typeof t.deletionEffects]}</p>}
       {owner && <p>{t.deletionReplaced(owner.kind, owner.name)}</p>}
-      {failures.length > 0 && <p>{t.deleteWarning}</p>}
+      {isIncomplete && <p>{t.deleteWarning}</p>}
       {affected.length > 0 && <p>{kind === "Node" ? t.deletionOnNode : t.deletionTakes}</p>}
     </>
   );
@@ -83,7 +86,7 @@ const bookkeeping = ["Event", "Endpoints", "EndpointSlice", "ControllerRevision"
 /** `orNone` stands in for each kind that cannot be listed. */
 async function findAffected(
   { resource: { kind }, object }: KindViewProps,
-  orNone: (error: unknown) => readonly KubeObject[],
+  orNone: () => readonly KubeObject[],
 ): Promise<readonly KubeObject[]> {
   const { name = "", namespace = "" } = object.metadata;
   const all = async (lists: readonly Promise<readonly KubeObject[]>[]) =>
