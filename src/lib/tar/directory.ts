@@ -2,6 +2,7 @@
 import * as fs from "node:fs";
 import { dirname, join, posix, sep } from "node:path";
 import { diskBlockBytes, syncDirectorySync } from "#lib/base/io.ts";
+import { syncFileSystem } from "#lib/linux/io.ts";
 import { type Attributes, attributesOfEntry, readAttributes, writeAttributes } from "./attributes.ts";
 import { readTar } from "./reader.ts";
 import { type SparseMap, withFileOffsets } from "./sparse.ts";
@@ -130,7 +131,7 @@ export interface ExtractDirectoryOptions {
   readonly reserve: (bytes: number) => void;
   /** Called for each extended attribute that cannot be set. */
   readonly onSkip?: OnSkip;
-  /** Flushes each file. It is faster to flush the whole file system afterwards, where that is possible. */
+  /** Flushes the files and directories to disk. */
   readonly syncs?: boolean;
   /** Limits the list of directories, which is kept in memory. */
   readonly memoryBytesMax?: number;
@@ -151,6 +152,8 @@ export async function extractDirectory(
   root: string,
   { reserve, onSkip = () => {}, syncs = false, memoryBytesMax = defaultMemoryBytesMax }: ExtractDirectoryOptions,
 ): Promise<void> {
+  using fileSystem = syncs ? openForSync(root) : undefined;
+  const syncsEach = syncs && fileSystem === undefined;
   /** Parents come first. Attributes are applied last, because a new entry changes its directory's time. */
   const directories = new Map<string, DirectoryEntry | undefined>([[join(root, "."), undefined]]);
   const countPath = createPathBudget("directories", memoryBytesMax);
@@ -178,7 +181,7 @@ export async function extractDirectory(
         throw new RangeError(`tar: the hard link ${JSON.stringify(entry.name)} does not lead to a file in the archive`);
       if (target !== path) fs.linkSync(target, path);
     } else {
-      if (entry.type === "file") await writeFile(path, entry, { reserve, syncs });
+      if (entry.type === "file") await writeFile(path, entry, { reserve, syncs: syncsEach });
       else {
         if (Buffer.byteLength(entry.target) > inlineTargetBytesMax) reserve(diskBlockBytes);
         fs.symlinkSync(entry.target, path);
@@ -187,9 +190,20 @@ export async function extractDirectory(
     }
   }
   for (const [path, entry] of [...directories].reverse()) {
-    if (syncs) syncDirectorySync(path);
+    if (syncsEach) syncDirectorySync(path);
     if (entry) setAttributes(path, entry, onSkip);
   }
+  if (fileSystem) syncFileSystem(fileSystem.fd);
+}
+
+/** ext4, XFS and btrfs. A FUSE server, for one, never hears of syncfs(2). */
+const magicsWithSyncfs: ReadonlySet<number> = new Set([0xef53, 0x58465342, 0x9123683e]);
+
+/** Returns undefined if each file must be flushed by itself. syncfs(2) reports only the errors since the opening. */
+function openForSync(root: string): ({ readonly fd: number } & Disposable) | undefined {
+  if (process.platform !== "linux" || !magicsWithSyncfs.has(fs.statfsSync(root).type >>> 0)) return undefined;
+  const fd = fs.openSync(root, "r");
+  return { fd, [Symbol.dispose]: () => fs.closeSync(fd) };
 }
 
 async function writeFile(
