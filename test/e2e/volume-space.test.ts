@@ -1,6 +1,6 @@
 /** A runaway writer and a failing pool on a small disk, with real containers. Each printed remedy is carried out. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { rmSync, statfsSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { RootCauseProblem } from "#api/problems/index.ts";
 import { mustRun } from "#scripts/run.ts";
@@ -37,11 +37,6 @@ describe.skipIf(cannotRun(skipReason, noBtrfs)).each([
     const stdin = JSON.stringify({ apiVersion: "apps/v1", kind: "StatefulSet", metadata: { name }, spec });
     await cluster.must(["apply", "-f", "-"], { stdin });
     await untilWrites(name);
-  }
-
-  function usedPoolBytes(): number {
-    const { blocks, bfree, bsize } = statfsSync(join(cluster.dataDirectory, "kubelet/pool"));
-    return (blocks - bfree) * bsize;
   }
 
   async function problemWith(code: string) {
@@ -117,8 +112,6 @@ describe.skipIf(cannotRun(skipReason, noBtrfs)).each([
   test(
     "a runaway writer is stopped before it harms another pod, and starts again with a larger claim",
     async () => {
-      // btrfs frees the last test's file later. That room would end the problem before its remedy.
-      await eventually("the pool is empty", async () => !storageClassName || usedPoolBytes() < 100e6, timeoutMs);
       await deploy("logs", "10Mi");
       await expect(exec("logs", "dd if=/dev/zero of=/data/log bs=1M")).rejects.toThrow();
       await cluster.must(["delete", "pod", "db-0"]);
