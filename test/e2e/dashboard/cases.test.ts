@@ -137,6 +137,13 @@ for (const browser of ["chromium", "firefox"] as const)
       if (browser === "chromium") await inspect(page, "delete-partly-known", 800);
     });
 
+    test("a deletion warns of owned objects if the kinds are unknown", async () => {
+      site.intercept = ({ url }) => (/\/apis?$/.test(url) ? refusal(500) : undefined);
+      const page = await site.open("objects/deployments.apps/default/web");
+      await press(page, "Delete");
+      expect(await page.getByRole("dialog").textContent()).toContain("will also be deleted");
+    });
+
     test("a failed permission review is repeated", async () => {
       site.intercept = ({ url }) => (url.includes("/selfsubjectaccessreviews") ? refusal(503) : undefined);
       const page = await site.open("objects/deployments.apps/default/web", { user: "viewer" });

@@ -100,6 +100,8 @@ async function findAffected(
   const resources = listableResources().filter(
     (each) => each.verbs.includes("delete") && !bookkeeping.includes(each.kind) && (each.namespaced || scope === ""),
   );
+  // Discovery has failed.
+  if (resources.length === 0) return orNone();
   const objects = await all(resources.map((each) => list(each, scope)));
   if (kind !== "Namespace") return dependentsOf(object, objects);
   return objects.filter((each) => each.kind === "PersistentVolumeClaim" || !controllerOf(each));
