@@ -47,8 +47,8 @@ describe.skipIf(cannotRun(skipReason, noBtrfs)).each([
   }
 
   /** The problem's remedy ends with a command. */
-  async function carryOut(code: string): Promise<void> {
-    const problem = await eventually(`agent status reports ${code}`, () => problemWith(code));
+  async function carryOut(code: string, provoke = async () => {}): Promise<void> {
+    const problem = await eventually(`agent status reports ${code}`, () => provoke().then(() => problemWith(code)));
     const words = problem.remedy!.split(", run: agent ")[1]!.replaceAll("'", "").split(" ");
     expect(await cluster.cli(words)).toMatchObject({ code: 0 });
     await eventually(`${code} has ended`, async () => (await problemWith(code)) === undefined);
@@ -113,11 +113,13 @@ describe.skipIf(cannotRun(skipReason, noBtrfs)).each([
     "a runaway writer is stopped before it harms another pod, and starts again with a larger claim",
     async () => {
       await deploy("logs", "10Mi");
-      await expect(exec("logs", "dd if=/dev/zero of=/data/log bs=1M")).rejects.toThrow();
+      const runAway = () => expect(exec("logs", "dd if=/dev/zero bs=1M >> /data/log")).rejects.toThrow();
+      await runAway();
       await cluster.must(["delete", "pod", "db-0"]);
       await untilWrites("db");
       expect(await cluster.must(["get", "events", "-A"])).not.toContain("NodeHasDiskPressure");
-      await carryOut("VolumeOverClaim");
+      // The pod starts again if room returns, as when btrfs frees the previous test's file after the stop.
+      await carryOut("VolumeOverClaim", async () => runAway());
       await untilWrites("logs");
     },
     timeoutMs,
