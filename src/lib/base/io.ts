@@ -14,6 +14,7 @@ export {
   diskBlockBytes,
   findDiskShortage,
   guardChunks,
+  nearestExistingPath,
   reservesOn,
   statFileSystem,
 } from "./os/disk-reserve.ts";

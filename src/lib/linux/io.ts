@@ -3,6 +3,7 @@ export * from "./calls.ts";
 export * from "./cgroups.ts";
 export { confineProcess } from "./confine.ts";
 export { type DiskSpace, measureDiskUsage } from "./disk-usage.ts";
+export { fileSystemTypeOf } from "./file-system-type.ts";
 export { findHostProgram, hostSearchPath } from "./host-programs.ts";
 export { irreversibleRestrictions, resetProcess, resetScheduling } from "./inheritance.ts";
 export { watchDirectory } from "./inotify.ts";

@@ -2,7 +2,7 @@
 import * as fs from "node:fs";
 import { dirname, join, posix, sep } from "node:path";
 import { diskBlockBytes, syncDirectorySync } from "#lib/base/io.ts";
-import { syncFileSystem } from "#lib/linux/io.ts";
+import { fileSystemTypeOf, syncFileSystem } from "#lib/linux/io.ts";
 import { type Attributes, attributesOfEntry, readAttributes, writeAttributes } from "./attributes.ts";
 import { readTar } from "./reader.ts";
 import { type SparseMap, withFileOffsets } from "./sparse.ts";
@@ -196,12 +196,12 @@ export async function extractDirectory(
   if (fileSystem) syncFileSystem(fileSystem.fd);
 }
 
-/** ext4, XFS and btrfs. A FUSE server, for one, never hears of syncfs(2). */
-const magicsWithSyncfs: ReadonlySet<number> = new Set([0xef53, 0x58465342, 0x9123683e]);
+/** A FUSE server, for one, never hears of syncfs(2). */
+const typesWithSyncfs: readonly string[] = ["ext4", "xfs", "btrfs"];
 
 /** Returns undefined if each file must be flushed by itself. syncfs(2) reports only the errors since the opening. */
 function openForSync(root: string): ({ readonly fd: number } & Disposable) | undefined {
-  if (process.platform !== "linux" || !magicsWithSyncfs.has(fs.statfsSync(root).type >>> 0)) return undefined;
+  if (process.platform !== "linux" || !typesWithSyncfs.includes(fileSystemTypeOf(root))) return undefined;
   const fd = fs.openSync(root, "r");
   return { fd, [Symbol.dispose]: () => fs.closeSync(fd) };
 }

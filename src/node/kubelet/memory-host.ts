@@ -196,7 +196,7 @@ export function createInMemoryKubeletHost(
       sendLocal: () => new Blob([]).stream(),
       removeLocal: (path) => host.removeTree(path),
       awaitFreedSpace: async () => undefined,
-      diskRoom: () => ({ ...host.disk }),
+      diskRoom: () => ({ ...host.disk, fileSystem: "disk" }),
       async removeLeftovers(paths) {
         for (const path of paths) await host.removeTree(path);
       },

@@ -319,6 +319,26 @@ describe("the files of deleted claims", () => {
     await t.world.advance(60_000);
     expect([t.left("gone"), await t.isRunning("db")]).toEqual([[], true]);
   });
+
+  test.each([
+    ["volumes", "the node's disk", ["gone"]],
+    ["volumes", "the pool", ["gone"]],
+    ["volumes", "the volumes' disk", ["replicated.gone"]],
+    ["pool", "the node's disk", ["replicated.gone"]],
+    ["pool", "the pool", ["gone"]],
+  ])("stay on another disk of the same size: one for %s, while %s is full", async (mounted, full, left) => {
+    await using t = await startNode();
+    t.host.storage.diskRoom = (path) => ({
+      ...t.host.disk,
+      fileSystem: path.startsWith(`/var/lib/kubelet/${mounted}`) ? "second" : "first",
+    });
+    await t.deploy("replicated.db", "1Gi");
+    for (const name of ["gone", "replicated.gone"]) t.leave(name, 1, deletedOn(28));
+    if (full === "the node's disk") t.runtime.setAvailable("nodefs.inodesFree", 0.01);
+    else (full === "the pool" ? t.host.pool : t.host.disk).roomBytes = -1000 * mebibyte;
+    await t.world.advance(60_000);
+    expect(t.left("gone", "replicated.gone")).toEqual(left);
+  });
 });
 
 test("the inventory names the damaged files of a replicated volume", async () => {

@@ -103,9 +103,10 @@ export const reservesOn = (disk: StatsFs, reserves: readonly DiskReserve[]): rea
   reserves.filter(({ directory }) => isSameFileSystem(statFileSystem(directory), disk));
 
 /** Returns statistics for the file system that holds, or would hold, `path`. */
-export function statFileSystem(path: string): StatsFs {
-  return existsSync(path) || path === dirname(path) ? statfsSync(path) : statFileSystem(dirname(path));
-}
+export const statFileSystem = (path: string): StatsFs => statfsSync(nearestExistingPath(path));
+
+export const nearestExistingPath = (path: string): string =>
+  existsSync(path) || path === dirname(path) ? path : nearestExistingPath(dirname(path));
 
 /**
  * Compares file systems by their statistics. Device numbers do not work here, because each btrfs subvolume has its own

@@ -1,15 +1,14 @@
 /** Finds the deleted files that a pod has open, mapped or mounted. They use disk space, but are in no directory. */
 import { randomInt } from "node:crypto";
-import { closeSync, fstatSync, openSync, readdirSync, readFileSync, readlinkSync, statfsSync, statSync } from "node:fs";
+import { closeSync, fstatSync, openSync, readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { type MountEntry, O, parseMountInfo } from "#lib/linux/index.ts";
-import { mountIdOf, trySystemCall } from "#lib/linux/io.ts";
+import { fileSystemTypeOf, mountIdOf, trySystemCall } from "#lib/linux/io.ts";
 import type { DeletedFile, DeletedFileQuery } from "../host.ts";
 import { volumePathOf } from "../layout/volume-paths.ts";
 import { threadsOfPod } from "./storage/freezer.ts";
 
 const KCMP_VM = 1;
 const KCMP_FILES = 2;
-const OVERLAYFS_SUPER_MAGIC = 0x794c7630;
 const deletedSuffix = " (deleted)";
 const sliceMs = 4;
 /** A search then returns what it has found. Many descriptors are no offense: a busy server has them too. */
@@ -103,7 +102,7 @@ const mayBeDeleted = (link: string): boolean => unlessGone(() => readlinkSync(li
 
 /** Classifies a file whose mount the process does not see: shared memory, or a file outside of its chroot. */
 const isOnNodeDisk = (fd: number, kubeletDir: string): boolean =>
-  statfsSync(`/proc/self/fd/${fd}`).type === OVERLAYFS_SUPER_MAGIC || fstatSync(fd).dev === statSync(kubeletDir).dev;
+  fileSystemTypeOf(`/proc/self/fd/${fd}`) === "overlay" || fstatSync(fd).dev === statSync(kubeletDir).dev;
 
 /** A process can exit or close a file at any time. One unreadable entry must not hide the others. */
 function unlessGone<T>(read: () => T): T | undefined {

@@ -135,7 +135,7 @@ export interface StorageHost {
   /** Resolves once what was removed in the directory counts as free space. */
   awaitFreedSpace(directory: string): Promise<void>;
   /** For a path on the node's own disks, which need not exist. */
-  diskRoom(path: string): DiskRoom;
+  diskRoom(path: string): DiskRoom & { readonly fileSystem: string };
   /** Thaws the pods, and removes the leftovers of interrupted copies and deletions. */
   removeLeftovers(paths: readonly string[], podUids: readonly string[]): Promise<void>;
 }

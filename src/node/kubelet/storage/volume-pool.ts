@@ -180,6 +180,11 @@ export class VolumePool {
     return this.#resizedAtMs;
   }
 
+  /** A directory on the disk that the pool takes its space from. */
+  get diskPath(): string {
+    return this.#state?.image ? this.#options.directory : this.paths.root;
+  }
+
   /** Whether freeing files in the pool can return space to its disk. */
   get canShrink(): boolean {
     return (this.#state?.image?.backedBytes ?? Infinity) > poolBytesMin;

@@ -32,7 +32,10 @@ import type { VolumePool } from "./volume-pool.ts";
 
 export interface VolumeSpaceOptions extends DeletedFilesOptions {
   readonly client: Client;
-  readonly pool: Pick<VolumePool, "paths" | "measureSpareBytes" | "canShrink" | "resizedAtMs" | "shrinkNow">;
+  readonly pool: Pick<
+    VolumePool,
+    "paths" | "diskPath" | "measureSpareBytes" | "canShrink" | "resizedAtMs" | "shrinkNow"
+  >;
   readonly writers: () => readonly LocalVolumeWriter[];
   /** Called when pods that have waited for room may start. */
   readonly onRoom: () => void;
@@ -149,7 +152,7 @@ export class VolumeSpace {
 
   /** For disk pressure, which a shortage of inodes can cause too. */
   async reclaim(isRelieved: () => Promise<boolean>): Promise<void> {
-    await this.#free("disk", { purpose: "the node's pods", isMet: isRelieved });
+    await this.#free("disk", { purpose: "the node's pods", isMet: isRelieved }, this.#options.directory);
   }
 
   #checkIn(delayMs: number): void {
@@ -198,8 +201,8 @@ export class VolumeSpace {
 
   /** The pool grows at the cost of its disk, and a full disk keeps it from growing. */
   #writersIn(space: Space): readonly LocalVolumeWriter[] {
-    const { writers, directory } = this.#options;
-    const sharesDisk = this.#isOnDisk(directory);
+    const { writers, pool } = this.#options;
+    const sharesDisk = this.#isOnDisk(pool.diskPath);
     return writers().filter(({ path }) => (sharesDisk || this.#spaceOf(path) === space) && !this.#stopped.has(path));
   }
 
@@ -257,12 +260,12 @@ export class VolumeSpace {
     void this.#logFailure(this.#free(space, { purpose, isMet })).then(() => (this.#isFreeing = false));
   }
 
-  /** Takes first what costs no data. */
-  #free(space: Space, need: Omit<RoomNeed, "helps">): Promise<boolean> {
-    const { pool, directory } = this.#options;
-    const sharesDisk = this.#isOnDisk(directory);
+  /** Takes first what costs no data, and then only what is on the disk of `diskPath`. */
+  #free(space: Space, need: Omit<RoomNeed, "helps">, diskPath = this.#diskPathOf(space)): Promise<boolean> {
+    const { pool } = this.#options;
     const helps = (path: string): boolean =>
-      this.#spaceOf(path) === space || (sharesDisk && (space === "pool" || pool.canShrink));
+      this.#isOnDisk(diskPath, this.#spaceOf(path)) &&
+      (this.#spaceOf(path) === "disk" || space === "pool" || pool.canShrink);
     const isMet = async (freed: number): Promise<boolean> => {
       if (await need.isMet(freed)) return true;
       if (freed === 0) await this.#relief?.removeUnusedImages();
@@ -335,8 +338,8 @@ export class VolumeSpace {
   }
 
   #roomOf(space: Space): DiskRoom {
-    const { host, directory, pool } = this.#options;
-    const disk = host.storage.diskRoom(`${directory}/${localDirectories.localVolumes}`);
+    const { host, pool } = this.#options;
+    const disk = host.storage.diskRoom(this.#diskPathOf("disk"));
     return space === "disk" ? disk : { ...disk, roomBytes: pool.measureSpareBytes() };
   }
 
@@ -344,9 +347,15 @@ export class VolumeSpace {
     return isWithin(path, this.#options.pool.paths.root) ? "pool" : "disk";
   }
 
-  /** The local volumes can have a disk of their own. */
-  #isOnDisk(path: string): boolean {
-    return this.#options.host.storage.diskRoom(path).totalBytes === this.#roomOf("disk").totalBytes;
+  #diskPathOf(space: Space): string {
+    const { directory, pool } = this.#options;
+    return space === "pool" ? pool.diskPath : `${directory}/${localDirectories.localVolumes}`;
+  }
+
+  /** The local volumes can have a disk of their own, and so can the pool. */
+  #isOnDisk(path: string, of: Space = "disk"): boolean {
+    const { storage } = this.#options.host;
+    return storage.diskRoom(path).fileSystem === storage.diskRoom(this.#diskPathOf(of)).fileSystem;
   }
 
   async #logFailure(work: Promise<unknown>): Promise<void> {

@@ -1,14 +1,13 @@
 /** Checks the disk that holds a data directory, which need not exist yet. */
-import { closeSync, existsSync, fdatasync, openSync, rmSync, statfsSync, statSync, type StatsFs, write } from "node:fs";
+import { closeSync, fdatasync, openSync, rmSync, statfsSync, statSync, type StatsFs, write } from "node:fs";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { type CheckOutcome, checkPassed } from "#app/checks/index.ts";
 import { dataPaths } from "#app/config/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
+import { nearestExistingPath } from "#lib/base/io.ts";
 import { diskWarningOf, type Threshold } from "#node/kubelet/eviction/index.ts";
 
-export const nearestExistingPath = (path: string): string =>
-  existsSync(path) ? path : nearestExistingPath(dirname(path));
 const elsewhere = "choose another disk with --data-dir.";
 
 /** Keyed by the statfs(2) file system type. */

@@ -1,12 +1,11 @@
 /** Subvolumes, snapshots and qgroups (linux/btrfs.h). */
-import { existsSync, readdirSync, readFileSync, realpathSync, statfsSync, statSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path/posix";
 import { isReplicatedDirectory } from "#api/index.ts";
-import { hostUserNamespace, mountPointsBelowSync } from "#lib/linux/io.ts";
+import { fileSystemTypeOf, hostUserNamespace, mountPointsBelowSync } from "#lib/linux/io.ts";
 import { ioctlDirectory, withDirectoryFd } from "./directory-calls.ts";
 import { noQuotasInContainer } from "./project-quotas.ts";
 
-const magic = 0x9123683e;
 /** Inode number of every subvolume's root directory. */
 const rootInode = 256;
 const requests = {
@@ -22,7 +21,7 @@ const requests = {
 } as const;
 const limitReferenced = 1n;
 
-export const isBtrfs = (path: string): boolean => statfsSync(path).type >>> 0 === magic;
+export const isBtrfs = (path: string): boolean => fileSystemTypeOf(path) === "btrfs";
 
 export const isSubvolume = (path: string): boolean => isBtrfs(path) && statSync(path).ino === rootInode;
 
@@ -106,6 +105,10 @@ export function scrubRange(path: string, deviceId: number, start: number, end: n
   const uncorrectableErrors = scrub[15];
   return uncorrectableErrors === 0n;
 }
+
+/** Each subvolume has a device number of its own. */
+export const fileSystemIdOf = (path: string): string =>
+  isBtrfs(path) ? fileSystemInfoOf(path).sysfs : String(statSync(path).dev);
 
 function fileSystemInfoOf(path: string) {
   // struct btrfs_ioctl_fs_info_args

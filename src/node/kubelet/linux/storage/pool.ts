@@ -23,22 +23,27 @@ import {
   createDiskGuard,
   diskRoomBytes,
   makeDirectorySync,
+  nearestExistingPath,
   renameDurablySync,
   reservesOn,
   runProgram,
-  statFileSystem,
 } from "#lib/base/io.ts";
-import { findHostProgram, hostSearchPath, hostUserNamespace, mountPointsBelowSync } from "#lib/linux/io.ts";
+import {
+  fileSystemTypeOf,
+  findHostProgram,
+  hostSearchPath,
+  hostUserNamespace,
+  mountPointsBelowSync,
+} from "#lib/linux/io.ts";
 import { localDirectories } from "../../storage/local-directories.ts";
 import { poolBytesMin } from "../../storage/pool-size.ts";
-import type { DiskRoom, PoolPaths, PoolSize, PoolState } from "../../storage/storage-host.ts";
-import { destroySubvolume, deviceErrorsOf, isBtrfs, isSubvolume, uncountedBytesOf } from "./btrfs.ts";
+import type { PoolPaths, PoolSize, PoolState, StorageHost } from "../../storage/storage-host.ts";
+import { destroySubvolume, deviceErrorsOf, fileSystemIdOf, isBtrfs, isSubvolume, uncountedBytesOf } from "./btrfs.ts";
 
 /** A discard would return the preallocated blocks to the host. */
 const mountOptions = "loop,noatime,nodiscard";
 /** The disk allocates some blocks for the image's own metadata. */
 const overheadBytesMax = 2 ** 27;
-const xfsMagic = 0x58465342;
 
 /** Returns what this node lacks for a pool, and what to do. */
 export function poolBlocker(): string | undefined {
@@ -72,10 +77,15 @@ export function poolStateOf({ root, image }: PoolPaths, reserves: readonly DiskR
   };
 }
 
-export function diskRoomOf(path: string, reserves: readonly DiskReserve[]): DiskRoom {
-  const { blocks, bsize } = statFileSystem(path);
-  const uncountedBytes = existsSync(path) && isBtrfs(path) ? uncountedBytesOf(path) : 0;
-  return { roomBytes: diskRoomBytes(path, reserves) - uncountedBytes, totalBytes: blocks * bsize };
+export function diskRoomOf(path: string, reserves: readonly DiskReserve[]): ReturnType<StorageHost["diskRoom"]> {
+  const nearest = nearestExistingPath(path);
+  const directory = statSync(nearest).isDirectory() ? nearest : dirname(nearest);
+  const { blocks, bsize } = statfsSync(directory);
+  return {
+    fileSystem: fileSystemIdOf(directory),
+    roomBytes: diskRoomBytes(directory, reserves) - (isBtrfs(directory) ? uncountedBytesOf(directory) : 0),
+    totalBytes: blocks * bsize,
+  };
 }
 
 /** btrfs frees a deleted subvolume in the background, and XFS a deleted file. */
@@ -84,7 +94,7 @@ export async function awaitFreedSpace(directory: string): Promise<void> {
     await run("btrfs", "filesystem", "sync", directory);
     await run("btrfs", "subvolume", "sync", directory);
   }
-  if (isBtrfs(directory) || statfsSync(directory).type === xfsMagic) await run("sync", "--file-system", directory);
+  if (["btrfs", "xfs"].includes(fileSystemTypeOf(directory))) await run("sync", "--file-system", directory);
 }
 
 function isReadOnly(path: string): boolean {

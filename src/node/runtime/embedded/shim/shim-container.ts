@@ -1,14 +1,15 @@
 /** Manages one container in the shim, from its start plan to its exit record. */
-import { chownSync, closeSync, constants, existsSync, fstatSync, openSync, readFileSync, statfsSync } from "node:fs";
+import { chownSync, closeSync, constants, existsSync, fstatSync, openSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { type Capability, parseCapabilityMask } from "../capabilities.ts";
 import {
-  inNetworkNamespace,
   architecture,
   type CgroupLayout,
   cloneMountTree,
   createFileSystem,
+  fileSystemTypeOf,
   hostUserNamespace,
+  inNetworkNamespace,
   isSystemdShutdownRunning,
   kill,
   type MountAttributes,
@@ -596,8 +597,6 @@ function exitCodeOfFailure({ cause }: RuntimeError): number {
   return code === "EACCES" || code === "ENOEXEC" || code === "EISDIR" ? 126 : 128;
 }
 
-const DEVPTS_SUPER_MAGIC = 0x1cd1;
-
 /**
  * Opens /dev/pts under the root of a running container and verifies that it is devpts. With a volume or `chroot`, the
  * container controls that path, and a symlink named `ptmx` could make the shim open any host file.
@@ -605,7 +604,7 @@ const DEVPTS_SUPER_MAGIC = 0x1cd1;
 function openDevpts(root: number, opened: number[]): number {
   const directory = openWithoutSymlinks("dev/pts", root);
   opened.push(directory);
-  if (statfsSync(`/proc/self/fd/${directory}`).type === DEVPTS_SUPER_MAGIC) return directory;
+  if (fileSystemTypeOf(`/proc/self/fd/${directory}`) === "devpts") return directory;
   throw new RuntimeError("StartFailed", "cannot open a terminal: /dev/pts in the container is not devpts");
 }
 

@@ -3,9 +3,8 @@ import { join } from "node:path";
 import type { CheckOutcome } from "#app/checks/index.ts";
 import { agentCommand, dataPaths, type NodeConfig } from "#app/config/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { runProgram } from "#lib/base/io.ts";
+import { nearestExistingPath, runProgram } from "#lib/base/io.ts";
 import { inNewNetworkNamespace } from "#lib/linux/io.ts";
-import { nearestExistingPath } from "../disk.ts";
 import { removeTestContainer, type TestContainerRequest } from "./request.ts";
 
 /** The test takes about a second, and over a minute in an emulator. */

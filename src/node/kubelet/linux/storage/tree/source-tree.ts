@@ -11,10 +11,9 @@ import {
   openSync,
   readdirSync,
   readlinkSync,
-  statfsSync,
 } from "node:fs";
 import { O, RESOLVE, S_IFMT } from "#lib/linux/index.ts";
-import { Arena, SystemCallError, systemCall, trySystemCall } from "#lib/linux/io.ts";
+import { Arena, fileSystemTypeOf, SystemCallError, systemCall, trySystemCall } from "#lib/linux/io.ts";
 import { readXattrs } from "./attributes.ts";
 import { pathToBytes, type TreeEntryDetails, type TreeEntry, joinEntryPath, entryTypeOf } from "./entry.ts";
 
@@ -37,13 +36,11 @@ export interface OpenEntry extends Disposable {
  */
 export const timestampGranularityMs = 1_100;
 
-const magicsWithExactTimes: ReadonlySet<number> = new Set([0xef53, 0x58465342, 0x9123683e, 0xf2f52010]);
-
 /**
- * Returns whether an `mmap` write to a clean page updates the file's timestamps. True on ext4, xfs, btrfs and f2fs, but
- * not on tmpfs.
+ * Returns whether an `mmap` write to a clean page updates the file's timestamps. It does not on tmpfs.
  */
-export const mmapWritesUpdateMtime = (path: string): boolean => magicsWithExactTimes.has(statfsSync(path).type >>> 0);
+export const mmapWritesUpdateMtime = (path: string): boolean =>
+  ["ext4", "xfs", "btrfs", "f2fs"].includes(fileSystemTypeOf(path));
 
 /** WAIT_BEFORE | WRITE | WAIT_AFTER for sync_file_range(2). */
 const writeAndWait = 7;
