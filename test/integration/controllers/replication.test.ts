@@ -11,6 +11,7 @@ import {
 import type { ChooseNodeForVolumes } from "#control/controllers/public.ts";
 import {
   type CaptureRequest,
+  standbysOf,
   type StandbyState,
   volumeReplications,
   type VolumeReplicationStatus,
@@ -214,6 +215,139 @@ test("a replaced standby takes over again if the primary responds, but has lost 
   await until(async () => {
     await controller.reconcile(name);
     return (await statusOf()).standby === "m2";
+  });
+});
+
+describe("copies on several nodes", () => {
+  /** The hour of each node's copy of each volume. */
+  type Copies = Readonly<Record<string, Readonly<Record<string, number>>>>;
+  const replacing: VolumeReplicationStatus = { phase: "Seeding", standby: "m3", formerStandby: "m2" };
+  const nodeOfVolume = async (volume: string) => localVolumeLocation(await api.get(volumes, volume)).split("/")[0];
+  const keptOf = async (volume: string) =>
+    formerDirectoriesOf(await api.get(volumes, volume), "newerFiles").map((each) => each.split("/")[0]);
+  const namedNodes = async () => standbysOf(await api.get(volumeReplications, name)).toSorted();
+
+  /** The primary can take no snapshots. */
+  async function startWith(copies: Copies, status = replacing) {
+    for (const each of new Set(Object.values(copies).flatMap(Object.keys)).difference(new Set(["data"]))) {
+      const annotations = {
+        [localVolumeAnnotations.used]: "once",
+        [localVolumeAnnotations.directory]: `replicated.${each}`,
+      };
+      await api.add(volumes, volumeOf(each, { metadata: { annotations } }));
+      await api.add(claims, claimOf(each, { spec: { volumeName: each } }));
+      await api.add(pods, podOf(each, [each]));
+    }
+    const controller = await start(status, (line) => {
+      if (line.endsWith("capture")) return new Response("the pool is read-only", { status: 500 });
+      if (!/\/copies\/|stop-transfer/.test(line)) return undefined;
+      const snapshots = Object.entries(copies[line.split("/")[1]!] ?? {}).map(([volume, hour]) => ({
+        directory: `replicated.${volume}`,
+        generation: String(hour).repeat(16),
+        copyTime: `2026-06-10T0${hour}:00:00Z`,
+      }));
+      return Response.json({ ...current, copy: { snapshots, copyTime: current.copy!.copyTime } });
+    });
+    async function settle(): Promise<void> {
+      for (let step = 0; step < 4; step++) await controller.reconcile(name);
+    }
+    async function promote(volume: string): Promise<void> {
+      await api.patch(volumeReplications, name, { spec: { promote: true, promoteVolumes: [volume] } });
+      await settle();
+    }
+    return { controller, settle, promote };
+  }
+
+  test("a failed snapshot does not bring back a former standby whose copy is older", async () => {
+    const { controller } = await startWith({ m2: { data: 1, log: 1 }, m3: { data: 2 } });
+    await until(async () => {
+      await controller.reconcile(name);
+      return (await statusOf()).phase === "Unprotected";
+    });
+    expect(await statusOf()).toMatchObject({ standby: "m3", formerStandby: "m2" });
+  });
+
+  test("a second replacement forgets neither former standby", async () => {
+    const status = { ...nodeOf("m4").status, declaredFeatures: [replicatedVolumesFeature] };
+    await api.add(nodes, { metadata: { name: "m4", labels: { trusted: "true" } }, status });
+    for (const each of ["m2", "m3"]) await api.patch(nodes, each, { metadata: { labels: { trusted: null } } });
+    await (await startWith({ m2: { data: 1 }, m3: { data: 2 } })).controller.reconcile(name);
+    expect([(await statusOf()).standby, await namedNodes()]).toEqual(["m4", ["m2", "m3", "m4"]]);
+  });
+
+  test("standbys without a copy do not take turns", async () => {
+    await api.patch(nodes, "m1", readiness(false));
+    const { controller, settle } = await startWith({});
+    await settle();
+    await controller.reconcile(name);
+    expect([controller.writes, await namedNodes()]).toEqual([[], ["m2", "m3"]]);
+  });
+
+  const orders = ["data log wal", "data wal log", "log data wal", "log wal data", "wal data log", "wal log data"];
+  test.each(orders.flatMap((order) => [[order, "m2", "m3"] as const, [order, "m3", "m2"] as const]))(
+    "%s fail over to their newest copies, if the standby is %s",
+    async (order, standby, formerStandby) => {
+      await api.patch(nodes, "m1", readiness(false));
+      const copies = { m2: { data: 1, log: 1, wal: 1 }, m3: { data: 2, log: 2 } };
+      const { promote } = await startWith(copies, { phase: "Seeding", standby, formerStandby });
+      for (const volume of order.split(" ")) await promote(volume);
+      expect(await Promise.all(["data", "log", "wal"].map(nodeOfVolume))).toEqual(["m3", "m3", "m2"]);
+      expect(await Promise.all(["data", "log", "wal"].map(keptOf))).toEqual([["m1"], ["m1"], ["m1"]]);
+      expect(await api.names(volumeReplications)).toEqual([]);
+    },
+  );
+
+  test("the only copy of a volume is set aside if that is restored after the others have failed over", async () => {
+    await api.patch(nodes, "m1", readiness(false));
+    const { promote, settle } = await startWith({ m2: { data: 1, log: 1, wal: 1 }, m3: { data: 2, log: 2 } });
+    for (const volume of ["data", "log"]) await promote(volume);
+    const annotations = {
+      [localVolumeAnnotations.directory]: "wal.restored",
+      [localVolumeAnnotations.newerFiles]: "m1/replicated.wal",
+    };
+    await api.patch(volumes, "wal", { metadata: { annotations } });
+    await settle();
+    expect(await keptOf("wal")).toEqual(["m1", "m2"]);
+  });
+
+  test.each([
+    ["is newer", 3, undefined, ["m1", "m2"]],
+    ["is older", 1, undefined, ["m1"]],
+    ["has writes that the primary has forgotten", 1, [{ run: "11111111", last: 1 }], ["m1", "m2"]],
+  ])("a copy that returns after a failover and %s", async (_, hour, lineage, kept) => {
+    for (const each of ["m1", "m2"]) await api.patch(nodes, each, readiness(false));
+    const { promote, settle } = await startWith({ m2: { data: hour }, m3: { data: 2 } }, { ...replacing, lineage });
+    await promote("data");
+    expect([await nodeOfVolume("data"), await namedNodes()]).toEqual(["m3", ["m2"]]);
+    await api.patch(nodes, "m2", readiness(true));
+    await settle();
+    expect(await keptOf("data")).toEqual(kept);
+  });
+
+  test("a deleted claim's volume waits for every node, and takes the newest copy", async () => {
+    await api.patch(volumes, "data", { spec: { persistentVolumeReclaimPolicy: "Delete" } });
+    await api.patch(volumes, "data", { status: { phase: "Released" } });
+    for (const each of ["m1", "m2"]) await api.patch(nodes, each, readiness(false));
+    const { settle } = await startWith({ m2: { data: 2 }, m3: { data: 1 } });
+    await settle();
+    await api.patch(nodes, "m2", readiness(true));
+    await settle();
+    expect(await nodeOfVolume("data")).toBe("m2");
+  });
+
+  test("nothing fails over by itself to the older copy", async () => {
+    const directories = [{ kind: "localVolumes" as const, name: directory, fenced: true }];
+    await api.add(localVolumeInventories, { metadata: { name: "m1" }, spec: { directories } });
+    await api.patch(nodes, "m1", readiness(false));
+    const copy = { snapshots: [{ directory, generation: "f".repeat(16) }], copyTime: "2026-06-10T11:59:58Z" };
+    const controller = await start(
+      replacing,
+      (line) => line.startsWith("GET nodes/m2/proxy") && Response.json({ ...current, copy }),
+    );
+    await controller.reconcile(name);
+    await controller.world.advance(13_000);
+    await controller.reconcile(name);
+    expect(await statusOf()).toMatchObject({ phase: "Waiting", message: "m2 has a newer copy" });
   });
 });
 

@@ -2,6 +2,7 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { resourceReferences as resources } from "#api/client/index.ts";
 import { isNodeReady, localVolumeNodeOf } from "#api/index.ts";
+import { volumeReplications } from "#features/replication/api/index.ts";
 import { claimOf, podOf, startSite } from "./harness.ts";
 
 setDefaultTimeout(120_000);
@@ -34,4 +35,29 @@ test.each([
   expect(moved.map((each) => each.spec.claimRef!.name).toSorted()).toEqual(expected);
   expect(JSON.parse(output).claims.toSorted()).toEqual(expected);
   expect(site.hasOnDisk("1,2,3", "m3")).toBe(true);
+});
+
+test("it names and takes the newest copy, even if a former standby has that", async () => {
+  await using site = await startSite({ workers: 3 });
+  const { cluster, client } = site;
+  await site.fill("shop", claimOf("db", "replicated"), "old");
+  await cluster.clock.advance("1m");
+  const { metadata, spec, status } = (await client.list(volumeReplications, {})).items[0]!;
+  const key = { name: metadata.name };
+  const older = status!.standby!;
+  await site.must(`label node ${spec.nodeName} kubun.dev/keep-pods=true`);
+  cluster.node(older).kill();
+  (await site.container("shop/db")).writeFile("/data/rows", "new");
+  await cluster.clock.advance("5m");
+  const newer = (await client.get(volumeReplications, key)).status!.standby!;
+  cluster.node(spec.nodeName).kill();
+  await site.until(async () => (await client.get(volumeReplications, key)).status!.phase === "Waiting");
+  const patch = { status: { standby: older, formerStandby: newer } };
+  await client.patch(volumeReplications, key, patch, { type: "merge", subresource: "status" });
+  cluster.node(older).start();
+  await site.until(async () => isNodeReady(await client.get(resources.nodes, { name: older })));
+
+  const output = await site.must("volume restore db -n shop --standby --force --yes -o json");
+  expect(newer).not.toBe(older);
+  expect([JSON.parse(output).node, ...(await site.volumes()).map(localVolumeNodeOf)]).toEqual([newer, newer]);
 });

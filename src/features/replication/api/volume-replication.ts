@@ -50,12 +50,19 @@ export interface VolumeReplicationStatus extends ReplicationCondition {
   /** When `phase` or `failover` last changed (RFC 3339). */
   readonly lastTransitionTime?: string | undefined;
   readonly standby?: string | undefined;
-  /** A replaced standby, which keeps its copy until the new standby has one. */
+  /**
+   * A replaced standby, which keeps its copy until every volume is current on the standby. During a failover, the node
+   * that will be the standby of the remaining volumes.
+   */
   readonly formerStandby?: string | undefined;
+  /** Further replaced standbys. */
+  readonly otherFormerStandbys?: readonly string[] | undefined;
   /** Nodes that may have the newest files of a volume that was restored. Their copies stay until they are set aside. */
   readonly uncheckedStandbys?: readonly string[] | undefined;
   /** The primary's lost directories, for which all standbys have been checked. */
   readonly checkedDirectories?: readonly string[] | undefined;
+  /** The copies that took over while former standbys had others, until those have been compared with them. */
+  readonly promotedVolumes?: readonly PromotedVolume[] | undefined;
   /** The primary's, as of when the standby was chosen. A former standby checks its copy against it. */
   readonly lineage?: Lineage | undefined;
   /** Former standbys that were down, and have yet to do that. */
@@ -119,9 +126,20 @@ export function replicationNameOfVolume(volume: PersistentVolume): string | unde
 
 /** Returns the nodes that hold a copy, or are getting one. */
 export const standbysOf = ({ status }: { readonly status?: VolumeReplicationStatus | undefined }): readonly string[] =>
-  [...new Set([status?.standby, status?.formerStandby, ...(status?.uncheckedStandbys ?? [])])].filter(
+  [...new Set([status?.standby, ...formerStandbysOf(status), ...(status?.uncheckedStandbys ?? [])])].filter(
     (each) => each !== undefined,
   );
+
+type FormerStandbyFields = Pick<VolumeReplicationStatus, "formerStandby" | "otherFormerStandbys">;
+
+export const formerStandbysOf = (status: FormerStandbyFields | undefined): readonly string[] =>
+  [status?.formerStandby ?? [], status?.otherFormerStandbys ?? []].flat();
+
+/** The inverse of `formerStandbysOf`. 6773f193d knows only the first. */
+export const formerStandbyFieldsOf = ([formerStandby, ...others]: readonly string[]): FormerStandbyFields => ({
+  formerStandby,
+  otherFormerStandbys: others.length > 0 ? others : undefined,
+});
 
 export const hasStandbyCopy = ({ status }: Draft<VolumeReplication>): boolean =>
   status?.phase === "Current" || status?.copyTime !== undefined;
@@ -133,6 +151,17 @@ const conditionProperties = {
   failover: { type: "string", enum: ["Automatic", "Manual"] },
   copyTime: stringProperty,
 };
+const promotedVolumesProperty = arrayProperty(
+  objectProperty({
+    name: stringProperty,
+    sourceDirectory: stringProperty,
+    targetDirectory: stringProperty,
+    generation: stringProperty,
+    capacityBytes: countProperty,
+    copyTime: stringProperty,
+    idle: booleanProperty,
+  }),
+);
 
 export const { reference: volumeReplications, definition: volumeReplicationDefinition } =
   defineBundledKind<VolumeReplication>({
@@ -164,22 +193,14 @@ export const { reference: volumeReplications, definition: volumeReplicationDefin
       lastTransitionTime: stringProperty,
       standby: stringProperty,
       formerStandby: stringProperty,
+      otherFormerStandbys: arrayProperty(stringProperty),
       uncheckedStandbys: arrayProperty(stringProperty),
       checkedDirectories: arrayProperty(stringProperty),
+      promotedVolumes: promotedVolumesProperty,
       lineage: arrayProperty(objectProperty({ run: stringProperty, last: countProperty })),
       absentStandbys: arrayProperty(stringProperty),
       promotion: objectProperty({
-        volumes: arrayProperty(
-          objectProperty({
-            name: stringProperty,
-            sourceDirectory: stringProperty,
-            targetDirectory: stringProperty,
-            generation: stringProperty,
-            capacityBytes: countProperty,
-            copyTime: stringProperty,
-            idle: booleanProperty,
-          }),
-        ),
+        volumes: promotedVolumesProperty,
         manual: booleanProperty,
         handover: booleanProperty,
         stoppedPods: arrayProperty(stringProperty),

@@ -73,7 +73,15 @@ export async function awaitAbsentStandbys(
   const known = hasEnded ? status : await readLineage(context, replication);
   if (known) return known.lineage && { phase: "Waiting", message, absentStandbys, lineage: known.lineage };
   // A standby keeps its copy for as long as the status names it.
-  const { standby, formerStandby, lineage } = status!;
+  const { standby, formerStandby, otherFormerStandbys, lineage } = status!;
   const reason = `${message}, which cannot be compared until ${spec.nodeName} and its pool work`;
-  return { phase: "Unprotected", message: reason, standby, formerStandby, absentStandbys, lineage };
+  return {
+    phase: "Unprotected",
+    message: reason,
+    standby,
+    formerStandby,
+    otherFormerStandbys,
+    absentStandbys,
+    lineage,
+  };
 }

@@ -2,7 +2,7 @@
 import { formatTime, isConditionTrue, isNodeReady, newVolumeDirectoryName } from "#api/index.ts";
 import { hasKeepPodsLabel } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import type { Promotion } from "../api/index.ts";
+import { formerStandbyFieldsOf, formerStandbysOf, type Promotion } from "../api/index.ts";
 import { statusOf } from "./conditions.ts";
 import {
   describeFailure,
@@ -11,9 +11,10 @@ import {
   type ReplicationView,
   type ReplicatorContext,
 } from "./context.ts";
-import type { Cycles } from "./cycles.ts";
+import { Cycles } from "./cycles.ts";
 import { isFenced } from "./fence.ts";
 import { type Member, otherHolderOf, type ReplicationGroup, unionOf } from "../api/group.ts";
+import { newestFor } from "../api/newest-copy.ts";
 import { decideFailover, shouldHandOver } from "./plan.ts";
 import { setsToRescue } from "./rescue.ts";
 import type { StandbyChooser } from "./standby-chooser.ts";
@@ -38,33 +39,31 @@ export class FailoverStarter {
     const { nodes, heartbeats } = this.#context;
     const { replication, sets, policy } = view;
     const { spec, status } = replication;
-    const formerStandby = status?.formerStandby;
     const waiting = (messageOf: (set: ReplicationGroup) => string | undefined, requeueAfterMs = pollMs) => {
       const conditions = statusOf(sets, (set) => ({
         phase: "Waiting",
         message: messageOf(set),
         copyTime: cycles?.state ? cycles.copyOf(set)?.copyTime : status?.copyTime,
       }));
-      return { status: { ...conditions, standby: cycles?.standby, formerStandby }, requeueAfterMs };
+      return { status: { ...conditions, standby: cycles?.standby }, requeueAfterMs };
     };
     if (cycles === undefined) return waiting(() => "the volumes have no standby");
     cycles.cancel();
     // The primary may be healthy. A transfer that finished later would replace the copy, and cancel the failover.
     const failure = await probeStandby(this.#context, cycles, { stopsTransfer: spec.promote === true });
-    const copied = sets.filter((set) => cycles.copyOf(set));
     // The new standby cannot finish its first copy without the primary.
-    const isUseless = failure ? !nodes.get(cycles.standby) : copied.length === 0;
-    if (isUseless && isNodeReady(nodes.get(formerStandby ?? "")))
-      return { status: { phase: "Waiting", standby: formerStandby }, requeueAfterMs: 0 };
+    const isUseless = failure ? !nodes.get(cycles.standby) : !spec.promote && !sets.some((set) => cycles.copyOf(set));
+    const former = isUseless ? await probeFormerStandbys(this.#context, view) : [];
+    const fallback = sets.map((set) => newestFor(set, former)).find(Boolean);
+    if (fallback) return { status: { phase: "Waiting", standby: fallback.standby }, requeueAfterMs: 0 };
     if (failure) return waiting(() => failure);
     const { poolFault } = cycles.state!;
     if (poolFault !== undefined) return waiting(() => `${cycles.standby}: ${describeFailure(poolFault)}`);
     if (spec.promote) {
       const isNamed = ({ volume }: Member) => spec.promoteVolumes?.includes(volume.metadata.name) ?? true;
-      const wanted = copied.filter(({ members }) => members.some(isNamed));
-      return wanted.length > 0
-        ? this.#begin(view, cycles, wanted, { manual: true })
-        : waiting(() => "the standby has no copy of the volumes");
+      const wanted = sets.filter(({ members }) => members.some(isNamed));
+      const sources = [cycles, ...(await probeFormerStandbys(this.#context, view))];
+      return this.#beginWithNewest(view, sources, wanted) ?? waiting(() => "the standby has no copy of the volumes");
     }
 
     const primary = nodes.get(spec.nodeName);
@@ -84,7 +83,10 @@ export class FailoverStarter {
       const decision = decisions.get(set)!;
       return decision.type === "refuse" ? decision.reason : undefined;
     };
-    const due = sets.filter((set) => decisions.get(set)!.type === "start");
+    const isDue = (set: ReplicationGroup): boolean => decisions.get(set)!.type === "start";
+    for (const [set, node] of await this.#findNewerCopies(view, cycles, sets.filter(isDue)))
+      decisions.set(set, { type: "refuse", reason: `${node} has a newer copy` });
+    const due = sets.filter(isDue);
     const waitMs = Math.min(pollMs, ...decisions.values().map((each) => (each.type === "wait" ? each.ms : pollMs)));
     if (due.length === 0) return waiting(reasonOf, waitMs);
     if (this.#nowMs() - this.#begunMs < retryMs) return { requeueAfterMs: pollMs };
@@ -102,10 +104,13 @@ export class FailoverStarter {
     const lost = setsToRescue(this.#context, view);
     if (lost.length === 0 || this.#nowMs() - this.#begunMs < retryMs) return undefined;
     if ((await probeStandby(this.#context, cycles)) ?? cycles.state!.poolFault) return undefined;
-    const copied = lost.filter((set) => cycles.copyOf(set));
-    if (copied.length === 0) return undefined;
-    cycles.cancel();
-    return this.#begin(view, cycles, copied, { manual: true });
+    const former = await probeFormerStandbys(this.#context, view);
+    // The volume is deleted after its failover, so a copy that turned up later could not be kept.
+    const named = formerStandbysOf(view.replication.status).filter((each) => this.#context.nodes.get(each));
+    if (!named.every((each) => [cycles, ...former].some(({ standby }) => standby === each))) return undefined;
+    const step = this.#beginWithNewest(view, [cycles, ...former], lost);
+    if (step) cycles.cancel();
+    return step;
   }
 
   /**
@@ -126,12 +131,36 @@ export class FailoverStarter {
     this.#faultSinceMs = hasFault ? (this.#faultSinceMs ?? nowMs) : undefined;
     if (!hasFault || hasKeepPodsLabel(primary) || nowMs - this.#begunMs < handoverRetryMs) return undefined;
     const fault = { hasPoolFault, faultForMs: nowMs - this.#faultSinceMs!, maxLagMs: view.policy.maxLagMs };
-    const due = sets.filter((set) =>
+    const failing = sets.filter((set) =>
       shouldHandOver({ ...fault, holder: otherHolderOf(set), pods: set.pods, copy: cycles.copyOf(set) }),
     );
+    const newer = await this.#findNewerCopies(view, cycles, failing);
+    const due = failing.filter((set) => !newer.has(set));
     if (due.length === 0) return undefined;
     cycles.cancel();
     return this.#begin(view, cycles, due, { manual: true, handover: true });
+  }
+
+  /** Returns the sets of which a former standby has a newer copy, each with that node. */
+  async #findNewerCopies(
+    view: ReplicationView,
+    cycles: Cycles,
+    sets: readonly ReplicationGroup[],
+  ): Promise<ReadonlyMap<ReplicationGroup, string>> {
+    const former = sets.length > 0 ? await probeFormerStandbys(this.#context, view) : [];
+    const newest = sets.map((set) => [set, (newestFor(set, [cycles, ...former]) ?? cycles).standby] as const);
+    return new Map(newest.filter(([, node]) => node !== cycles.standby));
+  }
+
+  /** A failover has one target, so it leaves out the sets whose newest copy is elsewhere. Returns undefined if none has a copy. */
+  #beginWithNewest(
+    view: ReplicationView,
+    sources: readonly Cycles[],
+    wanted: readonly ReplicationGroup[],
+  ): ReplicationStep | undefined {
+    const bySource = Map.groupBy(wanted, (set) => newestFor(set, sources));
+    const source = sources.find((each) => bySource.has(each));
+    return source && this.#begin(view, source, bySource.get(source)!, { manual: true });
   }
 
   #begin(
@@ -161,12 +190,15 @@ export class FailoverStarter {
     this.#begunMs = this.#nowMs();
     const others = unionOf(view.sets.filter((set) => !sets.includes(set))).members;
     const hasOtherCopies = others.some(({ directory }) => cycles.volumeCopyOf(directory));
-    const earlier = others.length > 0 ? view.replication.status?.formerStandby : undefined;
+    const { status } = view.replication;
+    const staying = [...new Set([status!.standby!, ...formerStandbysOf(status)])].filter((each) =>
+      each === standby ? hasOtherCopies : this.#context.nodes.get(each),
+    );
     return {
       status: {
         phase: "FailingOver",
         standby,
-        formerStandby: hasOtherCopies ? standby : earlier,
+        ...formerStandbyFieldsOf(staying),
         copyTime: volumes.map(({ copyTime }) => copyTime).toSorted()[0],
         promotion: { volumes, ...kind },
       },
@@ -177,6 +209,18 @@ export class FailoverStarter {
   #nowMs(): number {
     return this.#context.world.clock.monotonicMs();
   }
+}
+
+/** Returns those that respond, and whose pool works. */
+export async function probeFormerStandbys(
+  context: ReplicatorContext,
+  { replication: { metadata, status } }: ReplicationView,
+): Promise<readonly Cycles[]> {
+  const former = formerStandbysOf(status)
+    .filter((each) => each !== status!.standby)
+    .map((each) => new Cycles(context, metadata.name, each));
+  await Promise.all(former.map((each) => probeStandby(context, each)));
+  return former.filter(({ state, standby }) => state && state.poolFault === undefined && context.nodes.get(standby));
 }
 
 /** Returns why the standby's state is unknown. */

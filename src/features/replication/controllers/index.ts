@@ -209,7 +209,8 @@ const volumeReplicationController: ControllerDescriptor = {
         if (replication === undefined || isEmpty || (isDeleted && isResponding(primary) && unchecked.size === 0)) {
           forget(name);
           const waiting = replication && !isDeleted && (await awaitAbsentStandbys(context, replication));
-          if (waiting) return record(replication, waiting).then(() => ({ requeueAfterMs: keepRetryMs }));
+          if (waiting)
+            return record(replication, { ...waiting, ...progress }).then(() => ({ requeueAfterMs: keepRetryMs }));
           if (isDeleted) await removeFinalizer(client, volumeReplications, replication, finalizer);
           else if (replication) await deleteObject(client, volumeReplications, replication);
           else if (!isEmpty)

@@ -14,7 +14,15 @@ import {
 } from "#api/index.ts";
 import { callKubelet, type KubeletCaller } from "#api/kubelet/index.ts";
 import type { PersistentVolume } from "#api/types/core.v1.ts";
-import { standbyRoutes, standbysOf, type VolumeCopy, volumeCopyOf, type VolumeReplication } from "../api/index.ts";
+import {
+  isAncestor,
+  standbyRoutes,
+  standbysOf,
+  type VolumeCopy,
+  volumeCopyOf,
+  type VolumeReplication,
+  type VolumeReplicationStatus,
+} from "../api/index.ts";
 import { lostDirectoriesOn, type LostDirectory } from "../api/lost-files.ts";
 import { describeFailure, type NodeContext } from "./context.ts";
 import { isResponding } from "./plan.ts";
@@ -32,8 +40,12 @@ export async function keepNewerCopies(
 ) {
   const all = replication ? lostDirectoriesOn(replication, volumes) : [];
   const lost = all.filter(({ directory }) => !replication!.status?.checkedDirectories?.includes(directory));
+  const promoted = lost.flatMap(
+    ({ directory }) => replication!.status?.promotedVolumes?.find((each) => each.sourceDirectory === directory) ?? [],
+  );
+  const isRestored = promoted.length < lost.length;
   const unchecked = new Map<string, string>();
-  for (const standby of lost.length === 0 ? [] : nodesToCheck(context, replication!)) {
+  for (const standby of lost.length === 0 ? [] : nodesToCheck(context, replication!, isRestored)) {
     try {
       if (!isResponding(context.nodes.get(standby))) throw new Error("the node does not respond");
       await setNewerCopiesAside(context, replication!, { standby, lost });
@@ -46,14 +58,15 @@ export async function keepNewerCopies(
   const progress = {
     uncheckedStandbys: unchecked.size > 0 ? [...unchecked.keys()] : undefined,
     checkedDirectories: checked.length > 0 ? checked.map(({ directory }) => directory) : undefined,
+    promotedVolumes: unchecked.size > 0 && promoted.length > 0 ? promoted : undefined,
   };
   return { unchecked, progress };
 }
 
 /** After a cluster restore, the status is as old as the backup, so the copy may be on a node that it does not name. */
-function nodesToCheck({ nodes }: NodeContext, replication: VolumeReplication): readonly string[] {
+function nodesToCheck({ nodes }: NodeContext, replication: VolumeReplication, isRestored: boolean): readonly string[] {
   const standbys = standbysOf(replication).filter((each) => nodes.get(each));
-  if (standbysOf(replication).length === 0 || replication.status?.uncheckedStandbys) return standbys;
+  if (!isRestored || standbysOf(replication).length === 0 || replication.status?.uncheckedStandbys) return standbys;
   const others = [...nodes.list()]
     .filter(supportsReplicatedVolumes)
     .map(({ metadata }) => metadata.name)
@@ -64,16 +77,23 @@ function nodesToCheck({ nodes }: NodeContext, replication: VolumeReplication): r
 /** Turns the copies of those files into directories, which their volumes then list as newer files. Idempotent. */
 async function setNewerCopiesAside(
   context: NodeContext,
-  { metadata: { name } }: VolumeReplication,
+  { metadata: { name }, status }: VolumeReplication,
   { standby, lost }: { readonly standby: string; readonly lost: readonly LostDirectory[] },
 ): Promise<void> {
   const { copy } = await callKubelet(context, standby, standbyRoutes.state, { name });
   for (const { volume, directory } of lost) {
     const found = volumeCopyOf(copy, directory);
-    if (found === undefined || isCopySetAside(volume, standby, found)) continue;
+    if (found === undefined || isSuperseded(found, status!) || isCopySetAside(volume, standby, found)) continue;
     const kept = await setCopyAside(context, { name, standby }, volume, found);
     await changeVolume(context.client, volume, (record) => keepCopy(record, kept));
   }
+}
+
+/** Reports whether the copy that took over has all the writes of this one. */
+function isSuperseded(copy: VolumeCopy, { promotedVolumes, lineage }: VolumeReplicationStatus): boolean {
+  const promoted = promotedVolumes?.find(({ sourceDirectory }) => sourceDirectory === copy.directory);
+  if (promoted?.generation === copy.generation) return true;
+  return copy.copyTime < (promoted?.copyTime ?? "") && (lineage === undefined || isAncestor(lineage, copy.generation));
 }
 
 /**

@@ -31,6 +31,8 @@ import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import { deleteObject, evictPod, type HeartbeatTracker, discardUnusedDirectory } from "#control/controllers/public.ts";
 import { raceTimeout } from "#lib/base/index.ts";
 import {
+  formerStandbyFieldsOf,
+  formerStandbysOf,
   type PromotedVolume,
   type Promotion,
   standbyRoutes,
@@ -110,22 +112,7 @@ export class Promoter {
     if (refusal === undefined) await this.#finish();
     const { volumes } = this.#promotion;
     const message = refusal && `the failover was canceled: ${refusal}`;
-    // The copy has become the volumes themselves. `formerStandby` is set if the node has copies of other volumes.
-    const {
-      formerStandby: standby,
-      checkedDirectories: checked = [],
-      absentStandbys,
-      lineage,
-    } = this.#replication.status!;
-    const checkedDirectories = [...checked, ...volumes.map(({ sourceDirectory }) => sourceDirectory)];
-    const spent = refusal === undefined && {
-      standby,
-      checkedDirectories,
-      formerStandby: undefined,
-      // The standby checks its spent copy against the lineage too.
-      lineage: absentStandbys && lineage && volumes.map(({ generation }) => generation).reduce(withGeneration, lineage),
-      copyTime: undefined,
-    };
+    const spent = refusal === undefined && afterFailover(this.#replication.status!, volumes);
     await this.#writeStatus({ phase: "Waiting", promotion: undefined, message, promotionError: message, ...spent });
     // Only that write proves that no other leader has committed the failover meanwhile.
     if (refusal !== undefined) await this.#discardDirectories(volumes);
@@ -255,4 +242,25 @@ export class Promoter {
     const next = { ...this.#replication, status: { ...this.#replication.status!, ...change } };
     this.#replication = await this.#context.client.update(volumeReplications, next, { subresource: "status" });
   }
+}
+
+/** The copy has become the volumes themselves. Any other node's copy of them has yet to be compared with it. */
+function afterFailover(
+  status: VolumeReplicationStatus,
+  volumes: readonly PromotedVolume[],
+): Partial<VolumeReplicationStatus> {
+  const { checkedDirectories = [], promotedVolumes = [], absentStandbys, lineage } = status;
+  const staying = formerStandbysOf(status);
+  const hasOtherNodes = staying.some((each) => each !== status.standby);
+  const generations = volumes.map(({ generation }) => generation);
+  return {
+    standby: staying[0],
+    ...formerStandbyFieldsOf(staying.slice(1)),
+    ...(hasOtherNodes
+      ? { promotedVolumes: [...promotedVolumes, ...volumes] }
+      : { checkedDirectories: [...checkedDirectories, ...volumes.map(({ sourceDirectory }) => sourceDirectory)] }),
+    // The standby checks its spent copy against the lineage too.
+    lineage: absentStandbys || hasOtherNodes ? lineage && generations.reduce(withGeneration, lineage) : undefined,
+    copyTime: undefined,
+  };
 }

@@ -1,14 +1,15 @@
 /** The leader's state for one VolumeReplication. Each step runs its cycles, sets its fence, and returns its status. */
 import { isNodeReady } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { generationOf, type ReplicationCondition } from "../api/index.ts";
+import { formerStandbyFieldsOf, formerStandbysOf, type ReplicationCondition } from "../api/index.ts";
 import { readLineage } from "./absent-standbys.ts";
 import { isCurrent, laggingConditionOf, statusOf } from "./conditions.ts";
 import { pollMs, type ReplicationStep, type ReplicationView, type ReplicatorContext } from "./context.ts";
 import { copiesSetsSeparately, Cycles } from "./cycles.ts";
-import { FailoverStarter, probeStandby } from "./failover.ts";
+import { FailoverStarter, probeFormerStandbys, probeStandby } from "./failover.ts";
 import { Fence, isFenced } from "./fence.ts";
-import { directoriesOf, otherHolderOf, type ReplicationGroup, unionOf } from "../api/group.ts";
+import { otherHolderOf, type ReplicationGroup, unionOf } from "../api/group.ts";
+import { newestFor } from "../api/newest-copy.ts";
 import { isResponding, topologyBlockerOf } from "./plan.ts";
 import { releaseUncopied } from "./rescue.ts";
 import { type Refusals, refusalsOf, StandbyChooser } from "./standby-chooser.ts";
@@ -47,7 +48,11 @@ export class Replicator {
     if (status === undefined) return { requeueAfterMs };
     const isReplaced = old?.standby !== undefined && status.standby !== old.standby;
     const lineage = status.lineage ?? (isReplaced ? (await this.#endCycles(view))?.lineage : old?.lineage);
-    return { status: { ...status, lineage }, requeueAfterMs };
+    // Until every volume is current, any node that has been the standby may have the newest copy of one.
+    const former = [...new Set([...formerStandbysOf(old), old?.standby ?? []].flat())].filter(
+      (each) => status.phase !== "Current" && each !== status.standby && this.#context.nodes.get(each),
+    );
+    return { status: { ...formerStandbyFieldsOf(former), ...status, lineage }, requeueAfterMs };
   }
 
   stop(): void {
@@ -95,13 +100,11 @@ export class Replicator {
     const handover = await this.#failover.considerHandover(view, cycles, usable);
     if (handover) return handover;
 
-    const formerStandby = view.replication.status?.formerStandby;
     const replacement = await this.#chooser.replace(view, { isUnusable, hasPoolFault, refusals });
     const known = replacement === undefined ? undefined : await this.#endCycles(view);
     if (known) {
       await this.#fence.set(view, unionOf([]));
-      const kept = formerStandby === undefined || formerStandby === replacement ? standby : formerStandby;
-      const status = { phase: "Seeding", standby: replacement, formerStandby: kept, failover: "Manual" } as const;
+      const status = { phase: "Seeding", standby: replacement, failover: "Manual" } as const;
       return { status: { ...status, lineage: known.lineage }, requeueAfterMs };
     }
 
@@ -116,9 +119,8 @@ export class Replicator {
         return { phase: "Current", failover: "Automatic" };
       return { phase: "Current", failover: "Manual", message: refusals.get(set) ?? blocker ?? fenceError };
     };
-    const keepsFormer = current.length < sets.length && formerStandby !== standby;
     return {
-      status: { ...statusOf(sets, conditionOf), standby, formerStandby: keepsFormer ? formerStandby : undefined },
+      status: { ...statusOf(sets, conditionOf), standby },
       requeueAfterMs: (fenceError ?? cycles.poolFault) ? Math.min(requeueAfterMs, pollMs) : requeueAfterMs,
     };
   }
@@ -145,13 +147,12 @@ export class Replicator {
 
   /** The new standby cannot get its first copy from a primary that has lost the files, or cannot take snapshots. */
   async #findBetterFormerStandby(view: ReplicationView, cycles: Cycles): Promise<string | undefined> {
-    const former = this.#context.nodes.get(view.replication.status?.formerStandby ?? "");
-    const stranded = view.sets.filter((set) => cycles.lacksSource(set) && !cycles.copyOf(set));
-    if (stranded.length === 0 || !isNodeReady(former) || former.metadata.name === cycles.standby) return undefined;
-    const refusals = refusalsOf(view)(former);
-    const { copy, poolFault } = (await this.#chooser.stateOn(former.metadata.name, view)) ?? {};
-    const hasCopy = (set: ReplicationGroup) =>
-      !refusals.has(set) && directoriesOf(set).every((each) => generationOf(copy?.snapshots, each));
-    return poolFault === undefined && stranded.some(hasCopy) ? former.metadata.name : undefined;
+    const stranded = view.sets.filter((set) => cycles.lacksSource(set));
+    if (stranded.length === 0 || stranded.some((set) => cycles.copyOf(set))) return undefined;
+    const refusalsOn = refusalsOf(view);
+    const former = await probeFormerStandbys(this.#context, view);
+    const allowedFor = (set: ReplicationGroup): readonly Cycles[] =>
+      former.filter(({ standby }) => !refusalsOn(this.#context.nodes.get(standby)!).has(set));
+    return stranded.map((set) => newestFor(set, allowedFor(set))).find(Boolean)?.standby;
   }
 }

@@ -12,7 +12,14 @@ import {
 } from "#cli/connection/index.ts";
 import { type Io, type Plan, UsageError } from "#cli/index.ts";
 import { directoriesOf, otherHolderOf, replicationGroupOf, setsOf, unionOf } from "#features/replication/api/group.ts";
-import { primaryRoutes, standbyRoutes, volumeCopyOf, volumeReplications } from "#features/replication/api/index.ts";
+import {
+  formerStandbysOf,
+  primaryRoutes,
+  standbyRoutes,
+  volumeCopyOf,
+  volumeReplications,
+} from "#features/replication/api/index.ts";
+import { newestFor, type NodeCopies } from "#features/replication/api/newest-copy.ts";
 import { readVolumeOverview } from "./directories.ts";
 
 interface PromotionOptions extends ConnectionOptions {
@@ -36,28 +43,40 @@ export async function planPromotion(io: Io, argument: string, options: Promotion
   if (found === undefined)
     throw new UsageError(`there is no claim ${claimName} with a local volume in the namespace ${namespace}`);
   const { replication, nodeName, directory } = found;
-  const standby = replication?.status?.standby;
-  if (replication === undefined || standby === undefined)
+  if (replication?.status?.standby === undefined)
     throw new UsageError(`the claim ${claimName} has no standby; omit --standby to restore a backup`);
 
-  await checkNodeIsReady(client, standby);
+  await checkNodeIsReady(client, replication.status.standby);
   const { name } = replication.metadata;
-  const { copy } = await callKubelet({ world: io, client }, standby, standbyRoutes.state, { name });
-  const { copyTime } = volumeCopyOf(copy, directory) ?? {};
-  if (copyTime === undefined)
-    throw new UsageError(`${standby} has no copy of ${claimName} yet; omit --standby to restore a backup`);
+  const readCopiesOn = async (standby: string): Promise<NodeCopies & { readonly poolFault: string | undefined }> => {
+    const { copy, poolFault } = await callKubelet({ world: io, client }, standby, standbyRoutes.state, { name });
+    return { standby, poolFault, volumeCopyOf: (each) => volumeCopyOf(copy, each) };
+  };
+  const readFormer = async (standby: string): Promise<NodeCopies> => {
+    await checkNodeIsReady(client, standby);
+    const copies = await readCopiesOn(standby);
+    if (copies.poolFault !== undefined) throw new UsageError(`${standby}: ${copies.poolFault}`);
+    return copies;
+  };
+  const formerNames = formerStandbysOf(replication.status);
+  const former = await Promise.all(formerNames.map((each) => readFormer(each).catch(() => undefined)));
+  const sources = [await readCopiesOn(replication.status.standby), ...former.filter((each) => each !== undefined)];
   const { items: users } = await client.list(pods, { namespace });
   const group = replicationGroupOf(nodeName, { volumes: volumes.map(({ volume }) => volume), pods: users, moves: [] });
+  const sets = setsOf(group);
+  const ownSet = sets.find((set) => directoriesOf(set).includes(directory));
+  const source = (ownSet && newestFor(ownSet, sources)) ?? sources[0]!;
+  const { standby } = source;
+  const { copyTime } = source.volumeCopyOf(directory) ?? {};
+  if (copyTime === undefined)
+    throw new UsageError(`${standby} has no copy of ${claimName} yet; omit --standby to restore a backup`);
   // The other volumes of a lost node are of no use either.
-  const wanted = setsOf(group).filter(
+  const wanted = sets.filter(
     (set) =>
-      directoriesOf(set).includes(directory) ||
-      (found.state === "NodeLost" &&
-        !otherHolderOf(set) &&
-        directoriesOf(set).every((each) => volumeCopyOf(copy, each))),
+      set === ownSet || (found.state === "NodeLost" && !otherHolderOf(set) && newestFor(set, sources) === source),
   );
   const copies = unionOf(wanted).members.flatMap(({ volume, ...each }) => {
-    const own = volumeCopyOf(copy, each.directory);
+    const own = source.volumeCopyOf(each.directory);
     return own ? { ...own, volume, claim: volume.spec.claimRef!.name! } : [];
   });
   const members = copies.map(({ volume }) => volume);
@@ -78,12 +97,17 @@ export async function planPromotion(io: Io, argument: string, options: Promotion
   const notes = copies.flatMap((each) => [
     each.copyTime < copyTime ? `The copy of ${each.claim} is older: it has the writes before ${each.copyTime}.\n` : "",
     each.isDamaged ? `Some files in the copy of ${each.claim} are damaged.\n` : "",
+    ...sources
+      .filter((other) => (other.volumeCopyOf(each.directory)?.copyTime ?? "") > each.copyTime)
+      .map((other) => `${other.standby} has a newer copy of ${each.claim}, but not of all the volumes of its pod.\n`),
   ]);
   const text = `The pods of ${claims.join(", ")} will restart on ${standby}, without what they wrote after ${copyTime}. The files on ${nodeName} will be kept.\n${notes.join("")}${alternative}`;
   return {
     interaction: "confirm",
     describe: () => ({ text, data }),
     async apply(print) {
+      // Without that node, the controller would take an older copy than the user has agreed to.
+      if (source !== sources[0]) await readFormer(standby);
       const promoteVolumes = members.map(({ metadata }) => metadata.name);
       const patch = { metadata: { uid: replication.metadata.uid }, spec: { promote: true, promoteVolumes } };
       await client.patch(volumeReplications, { name }, patch, { type: "merge" });
