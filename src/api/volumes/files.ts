@@ -1,5 +1,5 @@
 /** Relates a local volume to the directories on the nodes. Pure. */
-import type { LocalVolumeInventory } from "../bundled/local-volume-inventory.ts";
+import type { LocalDirectory, LocalVolumeInventory } from "../bundled/local-volume-inventory.ts";
 import { isNodeReady } from "../kinds/core/v1/node-status.ts";
 import {
   isLocalVolumeUsed,
@@ -19,14 +19,21 @@ export const hasFilesOn = (
   volume: Manifest<PersistentVolume>,
   node: Node | undefined,
   inventory: LocalVolumeInventory | undefined,
-): boolean =>
-  isNodeReady(node) && (inventory?.spec.directories.some(({ name }) => name === localDirectoryOf(volume)) ?? false);
+): boolean => isNodeReady(node) && entryOf(volume, inventory) !== undefined;
+
+const entryOf = (
+  volume: Manifest<PersistentVolume>,
+  inventory: LocalVolumeInventory | undefined,
+): LocalDirectory | undefined => inventory?.spec.directories.find(({ name }) => name === localDirectoryOf(volume));
 
 /** Reports whether the volume's claim is gone, and the volume is about to follow. */
 export const isBeingReclaimed = ({ spec, status }: PersistentVolume): boolean =>
   status?.phase === "Released" && spec.persistentVolumeReclaimPolicy === "Delete";
 
-/** Only a volume's own files are kept when it is deleted. Reports whether those are lost, and a standby may have a copy. */
+/**
+ * Only a volume's own files are kept when it is deleted. Reports whether those are lost or damaged, and a standby may
+ * have a copy.
+ */
 export const needsStandbyCopy = (
   volume: PersistentVolume,
   node: Node | undefined,
@@ -35,5 +42,5 @@ export const needsStandbyCopy = (
   isBeingReclaimed(volume) &&
   isReplicatedVolume(volume) &&
   isLocalVolumeUsed(volume) &&
-  !hasFilesOn(volume, node, inventory) &&
+  (!hasFilesOn(volume, node, inventory) || entryOf(volume, inventory)?.damage !== undefined) &&
   volume.metadata.annotations?.[localVolumeAnnotations.noStandbyCopy] === undefined;

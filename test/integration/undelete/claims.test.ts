@@ -167,6 +167,43 @@ test("a replicated claim that is deleted after its node was lost comes back from
   await site.until(async () => rewindsOf(await claim()).length === 1);
 });
 
+/** Creates the replicated claim `db`, and damages its files on the primary once the standby has them. */
+async function damagePrimary(site: Site) {
+  await site.fill("shop", claimOf("db", "replicated"), "1,2,3");
+  await site.cluster.clock.advance("1m");
+  const { spec, status } = (await site.client.list(volumeReplications, {})).items[0]!;
+  await site.damage("1,2,3", spec.nodeName);
+  await site.until(async () => (await site.directories(spec.nodeName)).some(({ damage }) => damage));
+  return { primary: spec.nodeName, standby: status!.standby! };
+}
+
+test("a replicated claim that is deleted with damaged files comes back from its standby, and keeps them", async () => {
+  await using site = await startSite({ workers: 2 });
+  const { primary, standby } = await damagePrimary(site);
+  const damaged = volumeRecordOf((await site.volumes())[0]!).current;
+  await site.deleteClaim("db");
+  await site.cluster.clock.advance("5m");
+
+  await site.must("undelete pvc db -n shop");
+  const { current, former } = volumeRecordOf((await site.volumes())[0]!);
+  expect(current).toStartWith(`${standby}/`);
+  expect(former).toMatchObject([{ location: damaged, mayBeNewer: true }]);
+  expect([await site.readClaim("db"), site.hasOnDisk("1,2,3", primary)]).toEqual(["1,2,3", true]);
+});
+
+test.each(["is damaged too", "is removed", "stays down"])(
+  "the deletion of a damaged volume ends if its standby %s",
+  async (event) => {
+    await using site = await startSite({ workers: 2 });
+    await site.setRetention("2m");
+    const { standby } = await damagePrimary(site);
+    await (event === "is damaged too" ? site.damage("1,2,3", standby) : stopNode(site, standby));
+    if (event === "is removed") await site.must(`delete node ${standby}`);
+    await site.deleteClaim("db");
+    expect(await site.records()).toHaveLength(1);
+  },
+);
+
 /** Deletes the replicated claim `db`, or its namespace, while both its primary and its standby are down. */
 async function deleteWithBothDown(site: Site, what = "pvc db -n shop") {
   await site.fill("shop", claimOf("db", "replicated"), "1,2,3");

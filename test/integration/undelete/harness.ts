@@ -9,6 +9,7 @@ import { simulationComposition } from "#cmd/library/composition.ts";
 import { type Container, type SimulationComposition, startClusterOnPlatform } from "#lab/library/index.ts";
 import { nodePlatform } from "#lab/library/io.ts";
 import type { BootContext } from "#lab/library/machine/index.ts";
+import type { KubeletExtensionContext } from "#node/kubelet/public.ts";
 import type { InMemoryKubeletHost } from "#node/kubelet/index.ts";
 import { withReplication } from "../../sim/replication-host.ts";
 
@@ -57,7 +58,8 @@ export const statefulSet = {
 export async function startSite({ workers = 1 } = {}) {
   const boots = new Map<string, BootContext>();
   const running = new Map<string, Container>();
-  const replicating = withReplication(simulationComposition, { transferMs: () => 10 });
+  const kubelets = new Map<string, KubeletExtensionContext>();
+  const replicating = withReplication(simulationComposition, { transferMs: () => 10, kubelets });
   const composition: SimulationComposition = {
     ...replicating,
     kubeletOptions(boot) {
@@ -156,6 +158,14 @@ export async function startSite({ workers = 1 } = {}) {
     untilMarked: (name = "m2") => until(async () => (await directories(name)).every(({ deletedAt }) => deletedAt)),
     setRetention: (text: string) =>
       must(`annotate namespace kube-system ${deletionRetentionAnnotation}=${text} --overwrite`),
+    /** Makes the node's files with this content unreadable, and has a scrub find that. */
+    async damage(rows: string, name: string): Promise<void> {
+      const disk = boots.get(name)!.host as InMemoryKubeletHost;
+      for (const [path, content] of disk.files) if (content === rows) disk.damageFile(path);
+      const scrub = kubelets.get(name)!.pool.scrub();
+      await until(() => Bun.peek.status(scrub) !== "pending");
+      await scrub;
+    },
     /** Reports whether any file on the node's disk has this content. */
     hasOnDisk: (rows: string, name = "m2") =>
       [...(boots.get(name)!.host as InMemoryKubeletHost).files.values()].includes(rows),

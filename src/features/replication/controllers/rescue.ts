@@ -1,6 +1,6 @@
 /**
- * A deleted claim's volume whose files are lost is not deleted until it has failed over, or is known to have no copy
- * (docs/internals/undelete.md#a-claim).
+ * A deleted claim's volume whose files are lost or damaged is not deleted until it has failed over, or is known to have
+ * no copy (docs/internals/undelete.md#a-claim).
  */
 import { resourceReferences } from "#api/client/index.ts";
 import { localVolumeAnnotations, needsStandbyCopy } from "#api/index.ts";

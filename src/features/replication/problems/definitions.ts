@@ -30,7 +30,7 @@ export const replicationProblemDefinitions = {
   },
   DeletedVolumeAwaitsStandby: {
     severity: "warning",
-    what: "The files of the deleted claim {claim} are lost on {node}, so its volume waits for the copy on its standby {standby}.",
+    what: "The files of the deleted claim {claim} are lost or damaged on {node}, so its volume waits for the copy on its standby {standby}.",
     remedy:
       'Bring back either node, with a pool that works. If you do not need the files, run "agent erase pvc {claim}".',
   },

@@ -23,7 +23,7 @@ export const replicationProblemsKorean: Readonly<Record<keyof typeof replication
       "메시지에 나온 원인을 해결하면 kubun이 이어서 진행합니다. 메시지가 없다면 파드가 멈추거나 마지막 쓰기가 복사되기를 기다리는 중입니다.",
   },
   DeletedVolumeAwaitsStandby: {
-    what: "삭제된 클레임 {claim}의 파일을 {node} 노드에서 잃어, 볼륨이 대기 노드 {standby}의 사본을 기다립니다.",
+    what: "삭제된 클레임 {claim}의 파일이 {node} 노드에서 유실되거나 손상되어, 볼륨이 대기 노드 {standby}의 사본을 기다립니다.",
     remedy:
       '두 노드 중 하나를 풀이 정상인 상태로 되살리세요. 파일이 필요 없다면 "agent erase pvc {claim}" 명령을 실행하세요.',
   },

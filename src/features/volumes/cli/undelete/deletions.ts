@@ -45,7 +45,7 @@ export function describeFiles({ files, location = "", record }: FormerClaim): st
   return {
     Kept: "are kept",
     NodeDown: `are on the node ${nodeName}, which is not ready`,
-    AwaitsStandby: `are lost on the node ${nodeName}, and their standby cannot take over yet`,
+    AwaitsStandby: `are lost or damaged on the node ${nodeName}, and their standby cannot take over yet`,
     NodeRemoved: `were on the node ${nodeName}, which has left the cluster`,
     Gone: `are no longer on the node ${nodeName}${freed ? ` (since ${formatMinute(freed.time)})` : ""}, which frees deleted files when it needs the room`,
     Erasing: "have expired or were erased",
