@@ -37,7 +37,7 @@ export const replicationProblemDefinitions = {
   StandbyCopyNotSetAside: {
     severity: "warning",
     dependsOn: nodeDownCodes,
-    what: "The volume was restored. A former standby may have newer files, which could not be set aside yet.",
+    what: "The volume was restored or has failed over. A former standby may have newer files, which could not be set aside yet.",
     remedy:
       "Fix the cause given in the message, and kubun retries. If the node is down, start it, or remove it for good.",
   },

@@ -28,7 +28,7 @@ export const replicationProblemsKorean: Readonly<Record<keyof typeof replication
       '두 노드 중 하나를 풀이 정상인 상태로 되살리세요. 파일이 필요 없다면 "agent erase pvc {claim}" 명령을 실행하세요.',
   },
   StandbyCopyNotSetAside: {
-    what: "볼륨이 복원되었습니다. 이전 대기 노드에 더 새로운 파일이 있을 수 있지만, 아직 따로 보관하지 못했습니다.",
+    what: "볼륨이 복원되거나 장애 조치되었습니다. 이전 대기 노드에 더 새로운 파일이 있을 수 있지만, 아직 따로 보관하지 못했습니다.",
     remedy: "메시지에 나온 원인을 해결하면 kubun이 다시 시도합니다. 노드가 중단되었다면 시작하거나 완전히 제거하세요.",
   },
 };
