@@ -105,6 +105,39 @@ test("a restart whose client dies stops before it starts, and keeps the strategy
   expect(spec.strategy?.type).toBe("RollingUpdate");
 });
 
+describe("the pods of a deleted workload", () => {
+  const db = { image: "lingering", volumes: ["data:/d"], stop_grace_period: "60s" };
+  const server = { ...db, restart: "always" };
+
+  test.each([
+    ["a renamed service", server, { postgres: server }],
+    ["a replaced Job", { ...db, restart: "no" }, { db: { ...db, restart: "no", ...version("two") } }],
+  ])("end before %s starts, although the leader plans again", async (_, old, next) => {
+    const project = await deploy({ db: old });
+    const { namespace } = project;
+    const prepared = await project.prepare(next, { orphans: "remove" });
+    let failures = 0;
+    let mostPods = 0;
+    project.intercept = async (line) => {
+      if (!line.endsWith("/pods") || !project.writes.some((each) => /^DELETE (deployments|jobs)/.test(each)))
+        return false;
+      mostPods = Math.max(mostPods, (await cluster.client.list(pods, { namespace })).items.length);
+      return failures++ === 0 && unavailable();
+    };
+    await project.submit(prepared);
+    expect([mostPods, await statusesOf(project)]).toEqual([1, ["Succeeded", "Succeeded"]]);
+  });
+
+  test("hold up nothing if they were orphaned", async () => {
+    const project = await deploy({ db: server });
+    const name = { namespace: project.namespace, name: "db" };
+    await cluster.client.delete(deployments, name, { propagationPolicy: "Orphan" });
+    await cluster.waitFor(async () => (await project.objects(/^Deployment/)).length === 0);
+    expect(await project.up({ web: {} })).toMatchObject({ status: "Succeeded" });
+    expect(await project.pods()).toHaveLength(2);
+  });
+});
+
 describe("a new leader", () => {
   const restartLeader = async () => {
     const leader = cluster.leader!;

@@ -60,6 +60,10 @@ export function useCluster(): void {
         "failing-late": ({ sleep }) => sleep("10s").then(() => 3),
         "failing-soon": ({ sleep }) => sleep("3s").then(() => 3),
         endless: ({ signal }) => new Promise((resolve) => signal.addEventListener("abort", () => resolve(0))),
+        lingering: ({ onTerminate, sleep }) => {
+          onTerminate(() => sleep("20s"));
+          return sleep(Infinity);
+        },
         noisy: ({ log }) => {
           log("no such table");
           return 4;

@@ -1,13 +1,13 @@
 /** Carries out the releases of Compose projects. */
 import { findObject, planRelease, readApplicationState } from "#features/releases/api/index.ts";
-import type { ReleaseTool } from "#features/releases/controllers/index.ts";
+import type { ReleaseTool, Rollout } from "#features/releases/controllers/index.ts";
 import type { Workload } from "../api/convert/workload.ts";
 import { composeServiceOf } from "../api/names.ts";
 import { composeApplicationOf } from "../api/run/application.ts";
 import { includeInBackups } from "./backup-rules.ts";
 import { declareProject, warnOfReplacedRelease } from "../api/run/declare.ts";
 import { type ProjectHandle, ProjectObserver, takeProjectSnapshot } from "../api/run/observer.ts";
-import { removeWorkload } from "../api/run/workloads.ts";
+import { awaitRemovedWorkloads, removeWorkload } from "../api/run/workloads.ts";
 import { diagnosePods } from "../problems/diagnose.ts";
 import { restoreWorkloads } from "./restore.ts";
 import { parseProjectSource } from "./source.ts";
@@ -30,13 +30,17 @@ export const composeTool: ReleaseTool = async (context) => {
       nodePatienceMs: isResumed || before.silentNodes.length === 0 ? 120_000 : 0,
     };
   };
+  const beginRollout = async (rollout: Rollout): Promise<RolloutOperation> => {
+    const operation = await begin(rollout.isResumed);
+    return { ...((await awaitRemovedWorkloads(operation)) ? await begin(rollout.isResumed) : operation), rollout };
+  };
   return {
     ...application,
     async removeWorkload(workload) {
       await removeWorkload(await begin(), workload as Workload);
       handle.report(composeServiceOf(workload)!, "Removed");
     },
-    restore: async (rollout, tasks) => restoreWorkloads({ ...(await begin(rollout.isResumed)), rollout }, tasks),
+    restore: async (rollout, tasks) => restoreWorkloads(await beginRollout(rollout), tasks),
     async planSource(given) {
       const source = parseProjectSource(given);
       const { options } = source;
@@ -56,13 +60,7 @@ export const composeTool: ReleaseTool = async (context) => {
           await includeInBackups(handle, [
             ...new Set(names.flatMap((name) => conversion.services.get(name)!.savedPaths)),
           ]);
-          starter = new Starter({
-            ...(await begin(rollout.isResumed)),
-            rollout,
-            conversion,
-            options,
-            present: state.present,
-          });
+          starter = new Starter({ ...(await beginRollout(rollout)), conversion, options, present: state.present });
           await starter.startAll();
         },
         monitor: () => starter!.monitor(),

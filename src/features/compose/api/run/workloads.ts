@@ -8,8 +8,8 @@ import {
   startExitedAnnotation,
   waitingPredecessorsOf,
 } from "#api/application/index.ts";
-import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
-import { controllerOf, type Draft, gracePeriodAnnotation, isConditionTrue } from "#api/index.ts";
+import { undefinedIfNotFound, type ResourceReference, resourceReferences } from "#api/client/index.ts";
+import { controllerOf, type Draft, gracePeriodAnnotation, isConditionTrue, type KubeObject } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { Pod, Volume } from "#api/types/core.v1.ts";
 import type { Workload } from "../convert/workload.ts";
@@ -85,7 +85,7 @@ export async function stopWorkload(operation: ComposeOperation, workload: Worklo
   };
   await mergePatch(operation.handle, workload, patches[workload.kind!]!);
   if (workload.kind === "CronJob") await deleteActiveRuns(operation.handle, workload);
-  await untilGone(operation, workload, (pod) => isBatchWorkload(workload) && hasTerminalPhase(pod));
+  await untilGone(operation, composeServiceOf(workload)!, (pod) => isBatchWorkload(workload) && hasTerminalPhase(pod));
 }
 
 /** Suspending a CronJob does not stop the Jobs that it has already started. */
@@ -107,7 +107,40 @@ const hasTerminalPhase = ({ status }: Pod): boolean => status?.phase === "Succee
 export async function removeWorkload(operation: ComposeOperation, workload: Workload): Promise<void> {
   await applyStopTimeout(operation, workload);
   await deleteObject(operation.handle, workload);
-  await untilGone(operation, workload);
+  await untilGone(operation, composeServiceOf(workload)!);
+}
+
+/**
+ * Waits for the pods of workloads that are already deleted, whoever did so, because they may still write to a volume.
+ * Returns false if there are none.
+ */
+export async function awaitRemovedWorkloads(operation: ComposeOperation): Promise<boolean> {
+  const { handle, before } = operation;
+  const services = new Set(before.pods.flatMap((pod) => composeServiceOf(pod) ?? []));
+  const removed = services.difference(new Set(before.workloads.map(composeServiceOf)));
+  const waits = [...removed].map(async (name) => {
+    const pods = servicePodsOf(before, name).filter((pod) => !hasTerminalPhase(pod));
+    const staying = new Set<string>();
+    for (const pod of pods)
+      if (!pod.metadata.deletionTimestamp && !(await hasLostOwner(handle, pod))) staying.add(pod.metadata.uid);
+    if (staying.size === pods.length) return false;
+    await untilGone(operation, name, (pod) => hasTerminalPhase(pod) || staying.has(pod.metadata.uid));
+    return true;
+  });
+  return (await Promise.all(waits)).includes(true);
+}
+
+/** Reports whether the garbage collector is going to delete the object. It keeps what `--cascade=orphan` has left. */
+async function hasLostOwner(handle: ProjectHandle, object: KubeObject): Promise<boolean> {
+  const { replicaSets, deployments, daemonSets, jobs, cronJobs } = resourceReferences;
+  const resources: readonly ResourceReference<KubeObject>[] = [replicaSets, deployments, daemonSets, jobs, cronJobs];
+  const owner = controllerOf(object);
+  const resource = resources.find(({ kind }) => kind === owner?.kind);
+  if (!owner || !resource) return false;
+  const live = await undefinedIfNotFound(
+    handle.client.get(resource, { namespace: handle.namespace, name: owner.name }),
+  );
+  return live?.metadata.uid !== owner.uid || hasLostOwner(handle, live);
 }
 
 /**
@@ -225,10 +258,9 @@ export async function applyStopTimeout(
 /** Does not wait for pods on dead nodes, which cannot confirm that their containers have exited. */
 async function untilGone(
   { handle, observer }: ComposeOperation,
-  workload: Workload,
+  name: string,
   isKept: (pod: Pod) => boolean = () => false,
 ): Promise<void> {
-  const name = composeServiceOf(workload)!;
   const left = await observer.until((snapshot) => {
     const pods = servicePodsOf(snapshot, name).filter((pod) => !isKept(pod));
     const isStranded = (pod: Pod) =>
