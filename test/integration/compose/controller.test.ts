@@ -1,8 +1,17 @@
 /** The leader carries out releases, whatever happens to their client, and to the leader itself. */
 import { describe, expect, test } from "bun:test";
-import { resourceReferences } from "#api/client/index.ts";
+import { ensureNamespace, resourceReferences } from "#api/client/index.ts";
 import { restart, up } from "#features/compose/api/index.ts";
-import { listOpenRequests, orderOfLabel, releaseRequests } from "#features/releases/api/index.ts";
+import { deployApplicationOf, type DeploySource } from "#features/deploy/api/index.ts";
+import {
+  findDrift,
+  listOpenRequests,
+  listReleases,
+  orderOfLabel,
+  readApplicationState,
+  releaseRequests,
+  submitRelease,
+} from "#features/releases/api/index.ts";
 import { agent } from "./agent.ts";
 import { cluster, deploy, Project, useCluster } from "./project.ts";
 
@@ -166,6 +175,62 @@ describe("a new leader", () => {
     await restartLeader();
     await project.settle();
     expect(await statusesOf(project)).toEqual(["Succeeded", "Failed", "Succeeded"]);
+  });
+});
+
+describe("the record of a release that is planned again", () => {
+  const applicationOf = (project: Project) => deployApplicationOf({ ...project.begin(), name: "shop" });
+
+  /** Fails the leader's first request for which `fails` holds. Returns false if there was none. */
+  async function deployFailing(
+    project: Project,
+    change: Partial<DeploySource["change"]>,
+    fails: () => boolean | Promise<boolean>,
+  ): Promise<boolean> {
+    let hasFailed = false;
+    const onSubmit = () => {
+      project.writes = [];
+      project.intercept = async () => !hasFailed && (await fails()) && (hasFailed = true) && unavailable();
+    };
+    const application = applicationOf(project);
+    await ensureNamespace(application);
+    const source = { change: { args: [], hosts: [], env: [], volumes: [], unset: [], ...change } };
+    await submitRelease(application, { action: "Deploy", source }, { onSubmit, waits: true }).finally(() => {
+      project.intercept = () => false;
+    });
+    return hasFailed;
+  }
+
+  test("describes what runs, whichever write has failed", async () => {
+    for (let index = 0, hasFailed = true; hasFailed; index++) {
+      const project = new Project();
+      hasFailed = false;
+      for (const number of [1, 2]) {
+        const change = { image: `app:${number}`, port: 80, env: [["PASSWORD", String(number)] as const] };
+        if (await deployFailing(project, change, () => project.writes.length > index)) hasFailed = true;
+        const application = applicationOf(project);
+        const { history, present } = await readApplicationState(application);
+        const { release } = history.at(-1)!;
+        expect([release.number, release.status, await findDrift(application)], `write ${index}`).toEqual([
+          number,
+          "Succeeded",
+          [],
+        ]);
+        expect(present.map(({ metadata }) => metadata.name)).toContainValues([...release.configNames]);
+      }
+    }
+  }, 120_000);
+
+  test("ends it if the new plan has other objects", async () => {
+    const project = new Project();
+    await deployFailing(project, { image: "app" }, () => false);
+    const failure = deployFailing(project, { env: [["A", "1"]] }, async () => {
+      if (!project.writes.some((line) => line.startsWith("PATCH secrets/shop-"))) return false;
+      await cluster.client.delete(secrets, { namespace: project.namespace, name: "deploy-shop.settings" });
+      return true;
+    });
+    await expect(failure).rejects.toThrow("changed during the deployment");
+    expect(await listReleases(applicationOf(project))).toMatchObject([{ status: "Succeeded" }, { status: "Failed" }]);
   });
 });
 

@@ -31,7 +31,6 @@ import {
   type Release,
   ReleaseError,
   releaseManifestOf,
-  rememberRemovedRoutes,
   replaceSpec,
   summarizeChanges,
   workloadImagesOf,
@@ -102,7 +101,6 @@ export async function applyPlan(driver: ReleaseDriver, planned: SourcePlan, atte
       );
   }
   if (draft.mixed) driver.warn(`${draft.mixed.join(", ")} keeps the version of a release that did not succeed`);
-  await rememberRemovedRoutes(driver, state, declaration);
   const rollout = rolloutOf(driver, planned.plan, attempt, await applyResources(driver, planned.plan));
   await planned.rollOut(rollout);
   const present = await listApplicationObjects(driver);

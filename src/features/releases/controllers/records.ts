@@ -27,6 +27,7 @@ import {
   releaseManifestOf,
   releaseSchema,
   resourceOf,
+  summarizeChanges,
   workloadImagesOf,
 } from "../api/index.ts";
 
@@ -85,6 +86,18 @@ export async function beginRelease(
   const ownerReferences = [{ apiVersion: "v1", kind: "ConfigMap", name: metadata.name, uid: record.metadata.uid }];
   await client.patch(secrets, metadata, { metadata: { ownerReferences } }, { type: "merge" });
   return release;
+}
+
+/**
+ * Keeps a resumed release from applying objects that its record lacks, and whose risks nobody has checked. Pure.
+ *
+ * @throws ReleaseError if the plan differs from the record
+ */
+export function requireRecordedPlan({ number }: Release, { state: { history }, manifests }: DeploymentPlan): void {
+  const recorded = history.find(({ release }) => release.number === number)?.manifests ?? [];
+  const differences = diffManifests([...recorded, ...manifests.filter(isImmutableConfig)], manifests);
+  if (differences.length > 0)
+    throw new ReleaseError(`${summarizeChanges(differences)} changed during the deployment; deploy again`);
 }
 
 const orUndefined = (names: readonly string[] = []): readonly string[] | undefined =>

@@ -22,6 +22,7 @@ import {
   ReleaseError,
   type ReleaseRequest,
   releaseRequests,
+  rememberRemovedRoutes,
   type RequestStatus,
   type Risk,
   unacceptedRisksOf,
@@ -30,7 +31,14 @@ import { applyPlan, deleteUnusedObjects, planIntent } from "./apply.ts";
 import type { ReleaseDriver, ReleaseOptions, ReleaseTool } from "./driver.ts";
 import { readOrder } from "./order.ts";
 import { verdictOf } from "./patience.ts";
-import { beginRelease, closeAbandonedReleases, endRelease, markIfMixed, type ReleaseOutcome } from "./records.ts";
+import {
+  beginRelease,
+  closeAbandonedReleases,
+  endRelease,
+  markIfMixed,
+  type ReleaseOutcome,
+  requireRecordedPlan,
+} from "./records.ts";
 
 interface RunContext extends ControllerContext<ReleaseOptions> {
   readonly tools: ReadonlyMap<string, ReleaseTool>;
@@ -225,7 +233,10 @@ export class ReleaseRun {
       const found = plan.risks.filter(({ type }) => !resumed || type === "author" || type === "host");
       const risks = unacceptedRisksOf(found, order.accepted);
       if (risks.length > 0) throw new UnconfirmedError(risks);
-      if (!resumed) await planned.checkImages();
+      if (resumed) requireRecordedPlan(resumed, plan);
+      else await planned.checkImages();
+      // The names in the record depend on the key in the settings, which a later plan must find.
+      await rememberRemovedRoutes(driver, plan.state, plan.declaration);
       const { metadata, spec } = this.request;
       const author = { request: metadata.uid, user: spec.author!.user, nowMs: world.clock.now() };
       historyLimit = plan.draft.historyLimit;
