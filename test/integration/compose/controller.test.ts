@@ -254,6 +254,29 @@ describe("a queued release", () => {
     expect(await statusesOf(project)).toEqual(["Succeeded", "Succeeded"]);
   });
 
+  test.each<[string, (project: Project, file: Record<string, object>) => Promise<unknown>]>([
+    ["up -V", (project, file) => project.up(file, { renewsVolumes: true, recreated: ["db"] })],
+    ["down and up", (project, file) => project.down().then(() => project.up(file))],
+  ])("does not return to the anonymous volume from before %s", async (_, renew) => {
+    const file = { db: { restart: "always", volumes: ["/data"] } };
+    const project = await deploy(file);
+    const late = await project.prepare({ ...file, web: {} });
+    await renew(project, file);
+    await expect(project.submit(late, { accepted: "all" })).rejects.toThrow("the anonymous volume of db at /data");
+    expect(await project.up({ ...file, web: {} })).toMatchObject({
+      changes: expect.not.arrayContaining([expect.objectContaining({ name: "db" })]),
+    });
+  });
+
+  test("does not give an empty anonymous volume to a service that has started meanwhile", async () => {
+    const file = { db: { restart: "always", volumes: ["/data"] } };
+    const project = await deploy(file);
+    await project.down();
+    const late = await project.prepare(file);
+    await project.rollBack({ number: 1 });
+    await expect(project.submit(late)).rejects.toThrow("the anonymous volume of db at /data");
+  });
+
   test("ends one that is stuck, but gives a migration 15 minutes", async () => {
     const project = await deploy(migrating("one"));
     await submitAndDie(project, migrating("two", "endless"));

@@ -2,7 +2,7 @@
  * Decides which claim backs an anonymous volume (docs/internals/applications.md#anonymous-volumes). As in Docker, a new
  * container inherits the volumes of the container that it replaces, and otherwise gets new ones. Pure.
  */
-import type { Manifest } from "#api/index.ts";
+import type { KubeObject, Manifest } from "#api/index.ts";
 import type { DaemonSet, Deployment } from "#api/types/apps.v1.ts";
 import type { CronJob, Job } from "#api/types/batch.v1.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
@@ -45,12 +45,39 @@ export function anonymousClaimNameAt(
   const workload = workloads.find((each) => composeServiceOf(each) === service);
   const inherited = workload && claimsByPath(workload).get(path);
   if (inherited !== undefined && !isRenewed) return inherited;
-  // An unbound claim was left by a failed `up`, and has no data.
-  const taken = claims.filter(({ metadata, spec }) => spec?.volumeName || metadata.deletionTimestamp);
+  const taken = claims.filter(isTaken);
   for (let number = 1; ; number++) {
     const name = anonymousClaimName(service, path) + (number > 1 ? `-${number}` : "");
     if (name !== inherited && !taken.some(({ metadata }) => metadata.name === name)) return name;
   }
+}
+
+/** An unbound claim was left by a failed `up`, and has no data. */
+const isTaken = ({ metadata, spec }: Manifest<PersistentVolumeClaim>): boolean =>
+  Boolean(spec?.volumeName || metadata.deletionTimestamp);
+
+/**
+ * Returns the paths whose anonymous claims were chosen for a state that has changed since. Such a claim is neither the
+ * one that the service has now, nor a new one that it is due.
+ *
+ * @param objects what the conversion has made for the workload
+ */
+export function outdatedAnonymousPathsOf(
+  { workloads, claims }: DeployedObjects,
+  { workload, objects }: { readonly workload: Workload; readonly objects: readonly KubeObject[] },
+  mayRenew: boolean,
+): readonly string[] {
+  const live = workloads.find((each) => composeServiceOf(each) === composeServiceOf(workload));
+  return [...claimsByPath(workload)].flatMap(([path, name]) => {
+    const isAnonymous = objects.some(
+      ({ metadata }) =>
+        metadata.name === name &&
+        metadata.annotations?.[composeAnnotations.anonymousVolumeOf] === composeServiceOf(workload),
+    );
+    const inherited = live && claimsByPath(live).get(path);
+    const isNew = !claims.some((each) => each.metadata.name === name && isTaken(each));
+    return !isAnonymous || name === inherited || (isNew && (inherited === undefined || mayRenew)) ? [] : path;
+  });
 }
 
 /** Returns the names of the claims for the workload's own anonymous volumes. */

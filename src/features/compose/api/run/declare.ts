@@ -2,7 +2,7 @@
 import { resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
 import type { KubeObject, Manifest } from "#api/index.ts";
 import { hostFirewallAnnotation } from "#api/kubun/index.ts";
-import type { Secret } from "#api/types/core.v1.ts";
+import type { PersistentVolumeClaim, Secret } from "#api/types/core.v1.ts";
 import {
   type ApplicationState,
   type Declaration,
@@ -26,8 +26,10 @@ import {
   volumeRisksOf,
 } from "#features/releases/api/index.ts";
 import { shellQuoteIfNeeded, equalJson, getKey, mapValues } from "#lib/base/index.ts";
+import { outdatedAnonymousPathsOf } from "../convert/anonymous-volumes.ts";
 import { type ConvertedProject, type ConvertedService, objectsInApplyOrder } from "../convert/convert.ts";
 import { serviceImageOf } from "../convert/container.ts";
+import type { Workload } from "../convert/workload.ts";
 import type { Project } from "../model.ts";
 import { composeAnnotations, composeServiceOf, toDnsLabel } from "../names.ts";
 import { adaptToLiveClaim, findClassChanges } from "./claims.ts";
@@ -138,9 +140,32 @@ export async function declareProject(
   return {
     ...declaration,
     inputs: conversion.inputs,
-    problems: [...externals, ...classes],
+    problems: [...externals, ...classes, ...outdatedVolumesOf(state, conversion, applied, options)],
     risks: [...ofData, ...risks.flat()],
   };
+}
+
+/** The client chooses anonymous claims before it asks, builds and waits for its turn. Pure. */
+function outdatedVolumesOf(
+  { present, history }: ApplicationState,
+  { services }: DeclaredProject,
+  applied: readonly KubeObject[],
+  { renewsVolumes = false }: UpOptions,
+): readonly string[] {
+  // A resumed release was checked when it began, and may have bound its claims or deleted a Job since.
+  if (history.at(-1)?.release.status === "Deploying") return [];
+  const deployed = {
+    workloads: present.filter(isWorkload) as Workload[],
+    claims: present.filter(isClaim) as Manifest<PersistentVolumeClaim>[],
+  };
+  return [...services]
+    .filter(([, { workload }]) => findObject(applied, workload))
+    .flatMap(([name, service]) =>
+      outdatedAnonymousPathsOf(deployed, service, renewsVolumes).map(
+        (path) =>
+          `another command has changed the anonymous volume of ${name} at ${path} since this one began; deploy again`,
+      ),
+    );
 }
 
 /** Nothing changes for the clients of a single node that has no firewall. */
