@@ -303,6 +303,16 @@ test("deleting a request cancels it, and the parts of two releases are a problem
   expect([await statusesOf(project), await problemsOf(project)]).toEqual([["Succeeded", "Canceled", "Succeeded"], []]);
 });
 
+test("a canceled release is not rolled back, whatever its failure_action", async () => {
+  const web = { restart: "always", deploy: { update_config: { failure_action: "rollback" } } };
+  const project = await deploy({ web });
+  await submitAndDie(project, { web: { ...web, image: "failing" } });
+  await cluster.waitFor(async () => (await project.pods()).length === 2);
+  await cluster.client.delete(releaseRequests, (await requestsOf(project))[0]!.metadata);
+  await cluster.clock.advance("30s");
+  expect(await statusesOf(project)).toEqual(["Succeeded", "Canceled"]);
+});
+
 test("down cancels the running and the queued release, and nothing comes back", async () => {
   const project = await deploy(migrating("one"));
   await submitAndDie(project, migrating("two", "slowest"));

@@ -137,6 +137,17 @@ describe("failure_action: rollback", () => {
     expect(await historyOf(project)).toEqual(["Succeeded", "Failed", "Succeeded", "Succeeded", "Succeeded"]);
   });
 
+  test.each([
+    ["restores a service that is not ready in time", rollsBack, {}, ["Succeeded", "Failed", "Succeeded"]],
+    ["ignores another service that is not ready in time", {}, rollsBack, ["Succeeded", "Failed"]],
+  ])("%s", async (_, ofWeb, worker, history) => {
+    const web = { ...ofWeb, restart: "always" };
+    const project = await deploy({ web, worker });
+    const failure = project.up({ web: { ...web, image: "failing" }, worker }, { waits: true, timeoutMs: 5000 });
+    await expect(failure).rejects.toThrow("shop is not ready after 5 s");
+    expect(await historyOf(project)).toEqual(history);
+  });
+
   test("does nothing if a deployment without changes fails", async () => {
     const project = await deploy({ web: rollsBack });
     const refusal = () =>

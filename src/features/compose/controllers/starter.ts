@@ -42,6 +42,8 @@ export class Starter {
   readonly #updated: string[] = [];
   /** Services that failed themselves, and not only through a dependency. */
   readonly #failed = new Set<string>();
+  /** Services that are being written or verified. A timeout ends the release before any of them has failed. */
+  readonly #unverified = new Map<Promise<unknown>, string>();
   readonly #of: StarterOptions;
   /** Resolves to true if the service got new pods. */
   readonly #starts = new Map<string, Promise<boolean>>();
@@ -53,7 +55,7 @@ export class Starter {
   }
 
   get rollsBack(): boolean {
-    return [...this.#failed].some((name) => this.#rollsBackOnFailure(name));
+    return [...this.#failed, ...this.#unverified.values()].some((name) => this.#rollsBackOnFailure(name));
   }
 
   #rollsBackOnFailure(name: string): boolean {
@@ -127,7 +129,10 @@ export class Starter {
     const kept = keptWorkloadOf(before, options, name);
     const startKept = async (live: Workload) =>
       (await startWorkload(this.#of, live, conversion)) ? "Started" : "Running";
-    const outcome = await (kept ? startKept(kept) : applyWorkload(this.#of, workload, { mustRestart, mustRecreate }));
+    const outcome = await this.#blaming(
+      name,
+      kept ? startKept(kept) : applyWorkload(this.#of, workload, { mustRestart, mustRecreate }),
+    );
     await this.#waitFor(name, "service_started");
     handle.report(name, outcome);
     const isUnchecked = (workload as Manifest<Deployment>).spec?.minReadySeconds !== undefined;
@@ -189,11 +194,16 @@ export class Starter {
     );
   }
 
-  #blaming<T>(name: string, work: Promise<T>): Promise<T> {
-    return work.catch((error: unknown) => {
+  async #blaming<T>(name: string, work: Promise<T>): Promise<T> {
+    this.#unverified.set(work, name);
+    try {
+      return await work;
+    } catch (error) {
       this.#failed.add(name);
       throw error;
-    });
+    } finally {
+      this.#unverified.delete(work);
+    }
   }
 }
 
