@@ -1,8 +1,10 @@
 /** The leader carries out releases, whatever happens to their client, and to the leader itself. */
 import { describe, expect, test } from "bun:test";
 import { ensureNamespace, resourceReferences } from "#api/client/index.ts";
+import { problemCatalog } from "#cmd/agent/problems.ts";
 import { restart, up } from "#features/compose/api/index.ts";
 import { deployApplicationOf, type DeploySource } from "#features/deploy/api/index.ts";
+import { deployTool } from "#features/deploy/controllers/index.ts";
 import {
   findDrift,
   listOpenRequests,
@@ -12,6 +14,7 @@ import {
   releaseRequests,
   submitRelease,
 } from "#features/releases/api/index.ts";
+import { applyPlan } from "#features/releases/controllers/apply.ts";
 import { agent } from "./agent.ts";
 import { cluster, deploy, Project, useCluster } from "./project.ts";
 
@@ -232,6 +235,36 @@ describe("the record of a release that is planned again", () => {
     await expect(failure).rejects.toThrow("changed during the deployment");
     expect(await listReleases(applicationOf(project))).toMatchObject([{ status: "Succeeded" }, { status: "Failed" }]);
   });
+});
+
+test("agent deploy checks the routes only if there are replicas", async () => {
+  const handle = new Project().begin();
+  await ensureNamespace(handle);
+  const driver = await deployTool(async () => problemCatalog)({ ...handle, name: "idle" });
+  const checked: number[] = [];
+  for (const replicas of [0, 1]) {
+    const change = {
+      image: "app",
+      port: 80,
+      hosts: ["idle.test"],
+      replicas,
+      args: [],
+      env: [],
+      volumes: [],
+      unset: [],
+    };
+    await applyPlan(driver, await driver.planSource({ change }), {
+      checkRoutes: async () => void checked.push(replicas),
+      release: undefined,
+      startTime: cluster.clock.now().toISOString(),
+      waits: true,
+      isResumed: false,
+      announceStart: () => undefined,
+      isAwaited: () => false,
+      awaitTask: () => new DisposableStack(),
+    });
+  }
+  expect(checked).toEqual([1]);
 });
 
 describe("a queued release", () => {

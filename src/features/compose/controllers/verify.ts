@@ -73,15 +73,7 @@ export function verifyService(
 }
 
 export async function verifyRoutes({ rollout }: RolloutOperation, name: string): Promise<void> {
-  const isOwn = (object: Workload): boolean => composeServiceOf(object) === name;
-  const workload = (rollout.workloads as readonly Workload[]).find(isOwn);
-  if (
-    workload === undefined ||
-    workload.kind === "CronJob" ||
-    (workload.kind !== "DaemonSet" && desiredPodCount(workload) === 0)
-  )
-    return;
-  const silence = await rollout.awaitRoutes((ingress) => isOwn(ingress as Workload));
+  const silence = await rollout.awaitRoutes((object) => composeServiceOf(object) === name);
   if (silence === undefined) return;
   const hint = silence.includes("authentication service")
     ? '"agent status" shows what is wrong with the login service.'

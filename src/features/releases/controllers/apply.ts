@@ -7,6 +7,7 @@ import {
 } from "#api/application/index.ts";
 import { type Draft, type KubeObject, parseTime, podTemplateOf } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
+import type { Job } from "#api/types/batch.v1.ts";
 import { cloneJson, equalJson, sleep, untilAborted } from "#lib/base/index.ts";
 import {
   assignedNodeOf,
@@ -155,6 +156,11 @@ async function applyResources(
 /** An application may accept connections before it can answer. */
 const routeMsMax = 60_000;
 
+function keepsPods(workload: KubeObject): boolean {
+  const { replicas, completions } = (workload as Draft<Deployment & Job>).spec!;
+  return workload.kind !== "CronJob" && (replicas ?? completions) !== 0;
+}
+
 function rolloutOf(
   driver: ReleaseDriver,
   plan: DeploymentPlan,
@@ -199,9 +205,10 @@ function rolloutOf(
       if (isNew && changeCause && object.kind !== "Job")
         await mergePatch(driver, object, { metadata: { annotations: { [changeCauseAnnotation]: changeCause } } });
     },
-    async awaitRoutes(isChosen) {
+    async awaitRoutes(isOwn) {
+      if (!plan.written.filter(isWorkload).filter(isOwn).some(keepsPods)) return undefined;
       const chosen = ingresses
-        .filter(isChosen)
+        .filter(isOwn)
         .map(({ metadata }) => ({ namespace, name: metadata.name!, generation: metadata.generation ?? 0 }));
       for (const startMs = clock.now(); ;) {
         const silence = (await Promise.all(chosen.map(async (each) => checkRoutes?.(each)))).find(Boolean);

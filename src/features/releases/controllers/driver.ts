@@ -45,8 +45,13 @@ export interface Rollout {
   isRenewed(workload: KubeObject): boolean;
   /** Does not wait for the pods. */
   write(workload: KubeObject, options?: { readonly restarts?: boolean }): Promise<void>;
-  /** Waits until the chosen Ingresses of the release answer, and returns why not if it gives up. */
-  awaitRoutes(isChosen: (ingress: KubeObject) => boolean): Promise<string | undefined>;
+  /**
+   * Waits until a workload's routes answer, and returns why not if it gives up. Nothing is expected of a workload
+   * without replicas, or of a scheduled one.
+   *
+   * @param isOwn chooses the workload and its Ingresses among those of the release
+   */
+  awaitRoutes(isOwn: (object: KubeObject) => boolean): Promise<string | undefined>;
   /** Releases a client that does not wait. */
   announceStart(): void;
   /** Reports whether a newer release is waiting for this one. */
