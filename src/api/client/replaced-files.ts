@@ -1,7 +1,7 @@
 import {
   type FormerCopy,
   formatTime,
-  hasFilesOn,
+  hasIntactFilesOn,
   isLocalVolumeUsed,
   isNodeReady,
   localVolumeInventories,
@@ -23,7 +23,7 @@ export async function describeReplacedFiles(
   { nowMs, rewoundTo }: { readonly nowMs: number; readonly rewoundTo?: string | undefined },
 ): Promise<Omit<FormerCopy, "location">> {
   return {
-    // Files that the user cannot see now may reappear with writes that the new directory lacks.
+    // Files that the user cannot read now, or their copy on a standby, may have writes that the new directory lacks.
     mayBeNewer: !(await hasFiles(client, volume)),
     cause: "restore",
     dataTime: formatTime(nowMs),
@@ -37,6 +37,7 @@ async function hasFiles(client: Client, volume: PersistentVolume): Promise<boole
   if (node.name === "") return false;
   const found = await undefinedIfNotFound(client.get(resourceReferences.nodes, node));
   return (
-    isNodeReady(found) && hasFilesOn(volume, found, await undefinedIfNotFound(client.get(localVolumeInventories, node)))
+    isNodeReady(found) &&
+    hasIntactFilesOn(volume, found, await undefinedIfNotFound(client.get(localVolumeInventories, node)))
   );
 }

@@ -1,5 +1,5 @@
 /** Relates a local volume to the directories on the nodes. Pure. */
-import type { LocalDirectory, LocalVolumeInventory } from "../bundled/local-volume-inventory.ts";
+import type { LocalVolumeInventory } from "../bundled/local-volume-inventory.ts";
 import { isNodeReady } from "../kinds/core/v1/node-status.ts";
 import {
   isLocalVolumeUsed,
@@ -14,17 +14,15 @@ import type { Node, PersistentVolume } from "../types/core.v1.ts";
 export const firstUidOf = ({ metadata }: PersistentVolume): string =>
   metadata.annotations?.[localVolumeAnnotations.firstUid] ?? metadata.uid;
 
-/** Reports whether the volume's node is ready, and lists its directory. */
-export const hasFilesOn = (
+/** Reports whether the volume's node is ready, lists its directory, and knows of no damage in it. */
+export function hasIntactFilesOn(
   volume: Manifest<PersistentVolume>,
   node: Node | undefined,
   inventory: LocalVolumeInventory | undefined,
-): boolean => isNodeReady(node) && entryOf(volume, inventory) !== undefined;
-
-const entryOf = (
-  volume: Manifest<PersistentVolume>,
-  inventory: LocalVolumeInventory | undefined,
-): LocalDirectory | undefined => inventory?.spec.directories.find(({ name }) => name === localDirectoryOf(volume));
+): boolean {
+  const entry = inventory?.spec.directories.find(({ name }) => name === localDirectoryOf(volume));
+  return isNodeReady(node) && entry !== undefined && entry.damage === undefined;
+}
 
 /** Reports whether the volume's claim is gone, and the volume is about to follow. */
 export const isBeingReclaimed = ({ spec, status }: PersistentVolume): boolean =>
@@ -42,5 +40,5 @@ export const needsStandbyCopy = (
   isBeingReclaimed(volume) &&
   isReplicatedVolume(volume) &&
   isLocalVolumeUsed(volume) &&
-  (!hasFilesOn(volume, node, inventory) || entryOf(volume, inventory)?.damage !== undefined) &&
+  !hasIntactFilesOn(volume, node, inventory) &&
   volume.metadata.annotations?.[localVolumeAnnotations.noStandbyCopy] === undefined;

@@ -1,5 +1,5 @@
 import { afterEach, expect, mock, setDefaultTimeout, spyOn, test } from "bun:test";
-import { resourceReferences as resources } from "#api/client/index.ts";
+import { describeReplacedFiles, resourceReferences as resources } from "#api/client/index.ts";
 import { deletedClaims, formatTime, isNodeReady, localDirectoryOf, rewindsOf, volumeRecordOf } from "#api/index.ts";
 import { callKubelet, kubeletRoutes } from "#api/kubelet/index.ts";
 import { volumeReplications } from "#features/replication/api/index.ts";
@@ -189,6 +189,13 @@ test("a replicated claim that is deleted with damaged files comes back from its 
   expect(current).toStartWith(`${standby}/`);
   expect(former).toMatchObject([{ location: damaged, mayBeNewer: true }]);
   expect([await site.readClaim("db"), site.hasOnDisk("1,2,3", primary)]).toEqual(["1,2,3", true]);
+});
+
+test("a restore over damaged files counts them as lost, so that the standby's copy is set aside", async () => {
+  await using site = await startSite({ workers: 2 });
+  await damagePrimary(site);
+  const replaced = await describeReplacedFiles(site.client, (await site.volumes())[0]!, { nowMs: 0 });
+  expect(replaced.mayBeNewer).toBe(true);
 });
 
 test.each(["is damaged too", "is removed", "stays down"])(
