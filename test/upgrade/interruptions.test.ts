@@ -81,7 +81,7 @@ describe.skipIf(cannotRun(skipReason)).each(releasedCommits.filter(({ format }) 
       await reset();
       const isDecidedAt: boolean[] = [];
       await withSyncs(
-        () => isDecidedAt.push(fs.existsSync(join(root, "conversion"))),
+        () => isDecidedAt.push(fs.existsSync(join(root, "kubun-conversion"))),
         () => convert(root),
       );
       const expected = await convertedContentsOf(root);

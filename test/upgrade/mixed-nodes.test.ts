@@ -46,7 +46,7 @@ const untilHealthy = (node: Cluster) =>
   });
 
 const untilCleanedUp = ({ dataDirectory }: Cluster) =>
-  until("the former files are deleted", async () => !existsSync(join(dataDirectory, "conversion")));
+  until("the former files are deleted", async () => !existsSync(join(dataDirectory, "kubun-conversion")));
 
 /** Runs the guide's command that puts the former files back. */
 function goBack({ dataDirectory }: Cluster) {
@@ -138,7 +138,7 @@ describe.skipIf(cannotRun(skipReason, noTool("etcd")))("a cluster of format 1", 
       etcdutl,
       "snapshot",
       "restore",
-      join(m1.dataDirectory, "conversion/etcd.db"),
+      join(m1.dataDirectory, "kubun-conversion/etcd.db"),
       "--data-dir",
       dataDirectory,
     ]);
@@ -175,7 +175,7 @@ describe.skipIf(cannotRun(skipReason, noTool("etcd")))("a cluster of format 1", 
     await write(m1, "before");
     const flags = ["--data-dir", m1.dataDirectory, "--bind", m1.bind, ...m1.flags];
     expect((await run([agentPath, "up", ...flags])).stderr).toContain(`is running on ${m1.dataDirectory}`);
-    expect(existsSync(join(m1.dataDirectory, "conversion"))).toBe(false);
+    expect(existsSync(join(m1.dataDirectory, "kubun-conversion"))).toBe(false);
 
     await m1.stop();
     {

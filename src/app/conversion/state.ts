@@ -2,11 +2,11 @@
  * A node's own record of its conversion. Every start reads this module, so it loads none of the steps.
  *
  * ```
- * conversion.new/          is being written; the data directory is unchanged
- * conversion/state.json    the decision: from here on, each start completes the conversion
- * conversion/new/          converted files that are not in place yet
- * conversion/old/          the files as they were, until the node is healthy
- * conversion/etcd.db       likewise, an external etcd
+ * kubun-conversion.new/          is being written; the data directory is unchanged
+ * kubun-conversion/state.json    the decision: from here on, each start completes the conversion
+ * kubun-conversion/new/          converted files that are not in place yet
+ * kubun-conversion/old/          the files as they were, until the node is healthy
+ * kubun-conversion/etcd.db       likewise, an external etcd
  * ```
  */
 import { existsSync, readFileSync } from "node:fs";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, relative } from "node:path";
 import { writeMirror } from "#lib/base/io.ts";
 import { createFileDisk } from "#store/member/index.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
@@ -8,6 +8,7 @@ import { startingAdminSocketNode } from "../admin-socket/methods.ts";
 import { serveAdminSocket } from "../admin-socket/socket.ts";
 import { writeNodeFile } from "../config/data-directory/node-file.ts";
 import { scanDataDirectory } from "../config/data-directory/ownership.ts";
+import { dataPaths } from "../config/data-directory/paths.ts";
 import { sampleNodeFile } from "../config/node-file.fixture.ts";
 import { resetNode, undoFirstStart } from "./reset.ts";
 import { findUserData, userDataSizeBytes } from "./user-data.ts";
@@ -249,4 +250,19 @@ test.each([
   writeFileSync(join(dataDirectory, ".probe"), content);
   await resetNode({ dataDirectory, keepData: false });
   expect(existsSync(dataDirectory) ? filesIn(dataDirectory) : []).toEqual(remaining);
+});
+
+/** Never extend this list. A node from 6773f193d was checked for collisions with these names only. */
+const firstReleaseNames =
+  `.probe admin.kubeconfig agent.previous agent.sock alerts.json api.sock audit backup-work backups
+  encryption.keys encryption.keys.retired history http.sock kubelet kubelet-revocations.json kubelet.kubeconfig
+  last-backup.db last-failure.json log-archive lost-writes member metrics network node.json offline offline.key
+  pending-credentials pki providers quarantine registry rejoin restore.json revocations.json runtime sockets store.json
+  tunnels upgrade`.split(/\s+/);
+
+test("a name that is newer than the first release begins with kubun-, because the user's files may have any other", () => {
+  const names = Object.values(dataPaths("/data")).map((path) => relative("/data", path).split("/")[0]!);
+  expect(
+    names.filter((name) => name !== "" && !name.startsWith("kubun-") && !firstReleaseNames.includes(name)),
+  ).toEqual([]);
 });

@@ -115,7 +115,7 @@ export const fileKinds = {
   administrator: { paths: ["providers/**"], detection: "none", sources: [], mayBeDeleted: true },
   setAside: {
     paths: [
-      "{quarantine,lost-writes,conversion{,.new},former-*,*.lost-*}/**",
+      "{quarantine,lost-writes,kubun-conversion{,.new},former-*,*.lost-*}/**",
       "encryption.keys.kept*",
       "registry/**/damaged",
     ],

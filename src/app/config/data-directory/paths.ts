@@ -1,6 +1,6 @@
 /**
  * Paths in a data directory. `agent reset` deletes a file only if it is declared here or matches a rule in
- * ownership.ts.
+ * ownership.ts. A new top-level name begins with `kubun-`, because an existing node may have a user's file of any other.
  */
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
@@ -122,7 +122,7 @@ export function dataPaths(root: string): DataPaths {
     sockets: join(root, "sockets"),
     tunnels: join(root, "tunnels"),
     upgrade: join(root, "upgrade"),
-    conversion: join(root, "conversion"),
+    conversion: join(root, "kubun-conversion"),
     previousBinary: join(root, "agent.previous"),
     rejoin: join(root, "rejoin"),
     offline: join(root, "offline"),
