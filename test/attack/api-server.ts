@@ -130,7 +130,12 @@ function latestOnly(storage: Storage): History {
     resolve: async () => ({ revision: (await storage.range({ key: "/" })).revision, timeMs: 0 }),
     range: (request) => storage.range(request),
     versions: async ({ key }) =>
-      (await storage.range({ key })).kvs.map(({ modRevision, value }) => ({ revision: modRevision, timeMs: 0, value })),
+      (await storage.range({ key })).kvs.map(({ modRevision, value }) => ({
+        revision: modRevision,
+        timeMs: 0,
+        value,
+        lastKnownRevision: Infinity,
+      })),
   };
 }
 

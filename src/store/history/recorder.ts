@@ -179,6 +179,8 @@ export class HistoryRecorder implements History {
   }
 
   async range(request: HistoryRangeRequest): Promise<HistoryRangeResponse> {
+    // A client chooses the revision in its continue token, which may lie in a gap.
+    if (request.revision) await this.resolve({ revision: request.revision });
     return (await this.#current()).range(request);
   }
 

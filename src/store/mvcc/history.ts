@@ -13,7 +13,7 @@ export interface History {
   keeps(key: string): boolean;
   /** Returns the newest revision at that revision or time. Rejects with HistoryError. */
   resolve(at: PointInTime): Promise<TimestampedRevision>;
-  /** Like `Storage.range`, at a revision returned by `resolve`. */
+  /** Like `Storage.range`, but rejects a revision that `resolve` rejects. */
   range(request: HistoryRangeRequest): Promise<HistoryRangeResponse>;
   /** Returns the versions of one key, newest first. */
   versions(request: VersionsRequest): Promise<readonly HistoryVersion[]>;
@@ -48,6 +48,11 @@ export interface HistoryRangeResponse {
 export interface HistoryVersion extends TimestampedRevision {
   /** Undefined if the key was deleted. */
   readonly value: Uint8Array | undefined;
+  /**
+   * The last revision at which this version is known to have been current. Infinity for the newest version. A gap
+   * hides when a version was replaced, so this can be long before the next version's revision.
+   */
+  readonly lastKnownRevision: number;
 }
 
 /** A failed history query. `Gap` means that the requested time falls in an unrecorded period that ends at `oldest`. */

@@ -4,9 +4,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { HistoryRecorder, openArchive } from "#store/history/index.ts";
-import { createMemoryStorage, type MemoryStorage } from "#store/mvcc/index.ts";
+import { createMemoryStorage, type History, type MemoryStorage } from "#store/mvcc/index.ts";
 import { configMap, defaultConfigMapsPath, mergePatch, pod, defaultPodsPath } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
+import { until } from "../../support/eventually.ts";
 import { testDirectory } from "../../support/test-directory.ts";
 
 const directory = testDirectory();
@@ -166,6 +167,53 @@ test("a tenant cannot read the history of an earlier namespace with the same nam
     expect(await read(before, tenant)).not.toContain("former");
     expect(await read(after, tenant)).toContain("present");
   }
+});
+
+test("a server that was down shows nobody what was deleted before they got access", async () => {
+  const own = createMemoryStorage(world);
+  const setup = { path: join(directory, "gap.db"), cluster: "test", limits: { ageMsMax: 3_600_000, bytesMax: 1e9 } };
+  const open = () => openArchive(setup, () => {});
+  const newRecorder = () =>
+    new HistoryRecorder({ revisionAtStart: Infinity, onLostWrites: async () => {}, world, storage: own, open });
+  let recorder = newRecorder();
+  await using stack = new AsyncDisposableStack();
+  stack.defer(() => recorder.close());
+  await recorder.start();
+  const restartable: History = {
+    keeps: (key) => recorder.keeps(key),
+    resolve: (at) => recorder.resolve(at),
+    range: (ask) => recorder.range(ask),
+    versions: (ask) => recorder.versions(ask),
+  };
+  const server = stack.use(await startServer({ world, storage: own, history: restartable }));
+  await server.call("POST", secrets, { metadata: { name: "db" }, data: { former: "" } });
+  await server.call("GET", `${secrets}/db?history=true`);
+  await recorder.close();
+
+  await server.call("DELETE", `${secrets}/db`);
+  const bound = await server.call("POST", "/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings", {
+    metadata: { name: "bob" },
+    roleRef: { kind: "ClusterRole", name: "cluster-admin" },
+    subjects: [{ kind: "User", name: "bob" }],
+  });
+  for (const name of ["x", "y"]) await server.call("POST", secrets, { metadata: { name } });
+  await own.compact(own.revision);
+  recorder = newRecorder();
+  await recorder.start();
+  await until(async () => (await server.call("GET", `${secrets}/db?history=true`)).body.items?.length === 2);
+
+  const bob = { headers: { "impersonate-user": "bob" } };
+  const { body } = await server.call("GET", `${secrets}?at=${own.revision}&limit=1`, undefined, bob);
+  const token = {
+    ...JSON.parse(atob(body.metadata.continue)),
+    rv: Number(versionOf(bound)),
+    start: btoa("default/db"),
+  };
+  const inGap = `${secrets}?at=${own.revision}&continue=${Buffer.from(JSON.stringify(token)).toString("base64url")}`;
+  const [versions, page] = await Promise.all(
+    [`${secrets}/db?history=true`, inGap].map((each) => server.call("GET", each, undefined, bob)),
+  );
+  expect([versions!.text.includes("former"), page!.text.includes("former"), page!.code]).toEqual([false, false, 410]);
 });
 
 describe("a password that was removed", () => {

@@ -108,7 +108,7 @@ async function versions(request: ResourceRequest): Promise<Response> {
   return jsonResponse(context, { apiVersion: "kubun.dev/v1alpha1", kind: "ObjectHistory", metadata, items });
 }
 
-/** Hides the versions that were replaced before the user got access. */
+/** Hides the versions that were replaced before the user got access, or may have been. */
 async function visibleHistory(request: ResourceRequest): Promise<History> {
   const history = historyOf(request);
   const first = await firstVisibleRevision(request);
@@ -132,10 +132,7 @@ async function visibleHistory(request: ResourceRequest): Promise<History> {
         : { kvs: [], count: 0, more: false, revision: ask.revision ?? 0 },
     async versions(ask) {
       const all = await history.versions(ask);
-      return all.filter(
-        ({ revision, value }, index) =>
-          revision >= first || (value && (index === 0 ? ask.until === undefined : all[index - 1]!.revision > first)),
-      );
+      return all.filter(({ revision, value, lastKnownRevision }) => (value ? lastKnownRevision : revision) >= first);
     },
   };
 }

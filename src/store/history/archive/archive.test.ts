@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { testDirectory } from "#test/support/test-directory.ts";
-import type { TimestampedRevision } from "#store/mvcc/index.ts";
+import type { HistoryKeyValue, TimestampedRevision } from "#store/mvcc/index.ts";
 import { HistoryArchive, type ArchivedChange } from "./archive.ts";
 
 const encoder = new TextEncoder();
@@ -129,6 +129,42 @@ describe("points in time", () => {
     const gap = { type: "gap", oldest: { revision: 40, timeMs: 40_000 } };
     expect([archive.resolve({ revision: 20 }), archive.resolve({ timeMs: 39_999 })]).toEqual([gap, gap] as never);
   });
+});
+
+describe("a version that was replaced during a gap", () => {
+  const purge = (modRevision: number) => ({
+    key: `/registry/configmaps/kube-system/history-purge.${Bun.SHA256.hash("/a", "hex")}`,
+    value: encoder.encode("{}"),
+    modRevision,
+  });
+  const changed = { key: "/a", value: encoder.encode("new"), modRevision: 30 };
+  function afterGap(listed: readonly HistoryKeyValue[]): HistoryArchive {
+    const archive = openNew();
+    archive.append([change("/a", 5, "old"), change("/a", 10, "leaked")], [...moments(5), ...moments(15)]);
+    archive.addListed(listed);
+    archive.endListing({ revision: 500, timeMs: 500_000 });
+    return archive;
+  }
+  const versionsOf = (archive: HistoryArchive) => archive.versions({ key: "/a", limit: 9 });
+
+  test("is known to have been current only until the gap", () => {
+    for (const listed of [[], [changed]])
+      expect(versionsOf(afterGap(listed)).map((each) => each.lastKnownRevision)).toEqual([Infinity, 15, 9]);
+  });
+
+  test.each([
+    ["a deletion and a purge", [purge(21)], [500]],
+    ["a change, a purge and a change", [purge(21), changed], [30]],
+    ["a change after an earlier purge", [purge(15), changed], [30, 10]],
+  ])("obeys the purge after %s", (_, listed, kept) => {
+    expect(versionsOf(afterGap(listed)).map(({ revision }) => revision)).toEqual(kept);
+  });
+});
+
+test("a version that was replaced before the oldest moment is known only at its own revision", () => {
+  const archive = openNew();
+  archive.append([change("/a", 10, "a"), change("/a", 500, undefined)], moments(500));
+  expect(archive.versions({ key: "/a", limit: 9 }).map((each) => each.lastKnownRevision)).toEqual([Infinity, 10]);
 });
 
 describe("limits", () => {

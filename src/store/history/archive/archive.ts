@@ -69,6 +69,17 @@ const schema = `
   CREATE TABLE gaps (fromRevision INTEGER, fromMs INTEGER, toRevision INTEGER, toMs INTEGER);
 `;
 
+/** `HistoryVersion.lastKnownRevision` of a row in `older`. Everything before the oldest moment counts as a gap. */
+const lastKnownRevisionSql = `(
+  SELECT max(older.revision, CASE WHEN next <= (SELECT min(revision) FROM moments) THEN 0 ELSE coalesce(
+    (SELECT fromRevision FROM gaps WHERE fromRevision < next AND next <= toRevision), next - 1
+  ) END)
+  FROM (SELECT coalesce(
+    (SELECT min(revision) FROM older n WHERE n.key = older.key AND n.revision > older.revision),
+    (SELECT revision FROM keys WHERE id = older.key)
+  ) AS next)
+)`;
+
 interface KeyRow {
   readonly id: number;
   readonly key: string;
@@ -82,6 +93,8 @@ interface OlderRow {
   readonly isWhole: number;
   readonly value: Uint8Array | null;
 }
+
+type VersionRow = OlderRow & Pick<HistoryVersion, "lastKnownRevision">;
 
 interface MomentRow {
   readonly revision: number;
@@ -247,18 +260,20 @@ export class HistoryArchive {
     const newest = this.#find(key);
     if (newest === undefined) return [];
     const older = this.#db
-      .query<OlderRow, [number]>("SELECT * FROM older WHERE key = ? ORDER BY revision DESC")
+      .query<VersionRow, [number]>(
+        `SELECT *, ${lastKnownRevisionSql} AS lastKnownRevision FROM older WHERE key = ? ORDER BY revision DESC`,
+      )
       .iterate(newest.id);
     const versions: HistoryVersion[] = [];
     let bytes = 0;
     let later: Uint8Array | undefined;
-    const add = ({ revision, isWhole, value: stored }: Pick<OlderRow, "revision" | "isWhole" | "value">): void => {
+    const add = ({ revision, isWhole, value: stored, lastKnownRevision }: VersionRow): void => {
       const value = (later = stored === null ? undefined : decompress(stored, isWhole ? undefined : later));
       if (revision > until) return;
-      versions.push({ revision, timeMs: this.#timeOf(revision), value });
+      versions.push({ revision, timeMs: this.#timeOf(revision), value, lastKnownRevision });
       bytes += value?.length ?? 0;
     };
-    add({ ...newest, isWhole: 1 });
+    add({ ...newest, isWhole: 1, lastKnownRevision: Infinity });
     for (const row of older) {
       if (versions.length >= limit || bytes > versionsBytesMax) break;
       add(row);
@@ -390,9 +405,7 @@ export class HistoryArchive {
   #deleteReplaced(from: number, to: number, floor: number): void {
     this.#db
       .query(
-        `DELETE FROM older WHERE key > ?1 AND key <= ?2 AND revision <= ?3 AND (value IS NULL
-             OR (SELECT revision FROM keys WHERE id = older.key) <= ?3
-             OR EXISTS (SELECT 1 FROM older n WHERE n.key = older.key AND n.revision > older.revision AND n.revision <= ?3))`,
+        `DELETE FROM older WHERE key > ?1 AND key <= ?2 AND revision <= ?3 AND (value IS NULL OR ${lastKnownRevisionSql} < ?3)`,
       )
       .run(from, to, floor);
     this.#db
@@ -400,7 +413,7 @@ export class HistoryArchive {
       .run(from, to, floor);
   }
 
-  /** Deletes the versions that were replaced before each request. */
+  /** Deletes the versions that were replaced before each request, or may have been. */
   #purge(requests: readonly PurgeRequest[]): void {
     if (requests.length === 0) return;
     const revisions = new Map(requests.map(({ key, revision }) => [key.slice(purgePrefix.length), revision]));
