@@ -1,5 +1,8 @@
+import { expect } from "bun:test";
+import { resourceReferences } from "#api/client/index.ts";
 import { loadedImagesPath } from "#api/index.ts";
 import { dataPaths } from "#app/index.ts";
+import { findRootAccess } from "#cli/commands/cluster/user/root-access.ts";
 import {
   dryRuns,
   formats,
@@ -12,7 +15,7 @@ import {
   runEach,
   transcript,
 } from "./harness.ts";
-import { add, addPod, namespaces, pods, secrets } from "./objects.ts";
+import { add, addPod, client, namespaces, pods, secrets } from "./objects.ts";
 import { refusal } from "./surroundings.ts";
 
 helpTranscript("token", "member", "user", "kubeconfig");
@@ -114,6 +117,47 @@ transcript("user add asks about each way in which the user can become root", asy
   await addPod("logs", "m1", "/var/log");
   await add(pods, "default/vpn", { spec: { hostNetwork: true, containers: [{ name: "app", image: "app" }] } });
   for (const answer of ["n", "y"]) await run("user add jane --role edit -n default", { answers: [answer] });
+});
+
+transcript("user add judges a namespace's ServiceAccounts by what they may do", async () => {
+  const { clusterRoles, clusterRoleBindings, roleBindings } = resourceReferences;
+  const metadata = { labels: { "pod-security.kubernetes.io/enforce": "baseline" } };
+  const roles = { operator: ["*", "*", "*"], runner: ["create", "", "pods"], reader: ["list", "", "pods"] };
+  for (const [name, [verb, group, resource]] of Object.entries(roles))
+    await add(clusterRoles, name, { rules: [{ verbs: [verb], apiGroups: [group], resources: [resource] }] });
+  const account = (namespace: string) => ({ kind: "ServiceAccount", name: "app", namespace });
+  const group = (namespace: string) => ({ kind: "Group", name: `system:serviceaccounts:${namespace}` });
+  const user = (namespace: string) => ({ kind: "User", name: `system:serviceaccount:${namespace}:app` });
+  const cases = [
+    ["own-role", account, "operator", "", true],
+    ["group", group, "cluster-admin", "", true],
+    ["user", user, "runner", "", true],
+    ["owner", account, "cluster-admin", "owner", true],
+    ["system", account, "runner", "kube-system", true],
+    ["unlabeled", account, "runner", "default", true],
+    ["indirect", account, "runner", "own-role", true],
+    ["local", account, "runner", "local", false],
+    ["neighbor", group, "runner", "local", false],
+    ["monitor", account, "reader", "", false],
+    ["dangling", account, "missing", "", false],
+  ] as const;
+  const found: [string, boolean][] = [];
+  for (const [name, subjectOf, role, scope] of cases) {
+    await add(namespaces, name, { metadata });
+    const binding = { roleRef: { kind: "ClusterRole", name: role }, subjects: [subjectOf(name)] };
+    await (scope ? add(roleBindings, `${scope}/${name}`, binding) : add(clusterRoleBindings, name, binding));
+    found.push([name, (await findRootAccess(client, "edit", name)).how !== undefined]);
+  }
+  expect(found).toEqual(cases.map((each) => [each[0], each[4]]));
+
+  await runEach("user add jane --role edit -n", ["system", "indirect"]);
+  const reviews = "POST /apis/authorization.k8s.io/v1/subjectaccessreviews";
+  for (const replies of [
+    { "GET /apis/rbac.authorization.k8s.io/v1/clusterrolebindings": refusal(403, "Forbidden") },
+    { [reviews]: refusal(403, "Forbidden") },
+    { [reviews]: { status: { allowed: false, evaluationError: "the webhook is down" } } },
+  ])
+    await run("user add jane --role edit -n local", replies);
 });
 
 transcript("user revoke reports what it has revoked, and what remains", async () => {

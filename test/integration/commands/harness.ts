@@ -277,7 +277,7 @@ const connect: Io["connect"] = async ({ kubeconfig = "" }) => ({
     const body = await request.clone().text();
     const shown = body.startsWith("{") ? compact(JSON.parse(body)) : body;
     const isLongRepetition = shown.length > 500 && scene.lines.some((line) => line.includes(shown));
-    if (request.method !== "GET")
+    if (request.method !== "GET" && !pathname.endsWith("/subjectaccessreviews"))
       record(">", `${route}${search} ${isLongRepetition ? "(as above)" : shown}${kubeconfig && ` with ${kubeconfig}`}`);
 
     const result = await resultOf(scene.replies[route], [request]);

@@ -3,6 +3,7 @@ import { type Client, resourceReferences } from "#api/client/index.ts";
 import { isReason, parseWarningHeader } from "#api/index.ts";
 import { formatLabelCommand, podSecurityEnforceLabel as enforceLabel, type UserRole } from "#api/kubun/index.ts";
 import { displayName } from "#lib/base/index.ts";
+import { findPowerfulAccount } from "./service-accounts.ts";
 
 export interface RootAccess {
   /** Completes "can become root on every node, …". Undefined if the user cannot. */
@@ -11,20 +12,35 @@ export interface RootAccess {
   readonly needsBaseline?: boolean;
 }
 
-/** Changes nothing. A cluster-wide `cluster-admin` is not examined, because that role is root by name. */
+/** Changes nothing. A cluster-wide `cluster-admin` is not examined, because that role is root by name. `examined` collects the namespaces that the user reaches. */
 export async function findRootAccess(
   client: Client,
   role: UserRole,
   namespace: string | undefined,
+  examined: Set<string> = new Set(),
 ): Promise<RootAccess> {
   if (role === "view" || (role === "cluster-admin" && namespace === undefined)) return {};
   if (namespace === undefined)
     return { how: "through any namespace without Pod Security. To prevent that, use -n NAMESPACE." };
   if (role === "cluster-admin")
     return { how: "because this role can turn off the namespace's Pod Security. To prevent that, use --role admin." };
-  const account = namespace === "kube-system" ? "of a controller" : await findPowerfulAccount(client, namespace);
+  const elsewhere = "To prevent that, use another namespace.";
+  if (namespace === "kube-system")
+    return { how: `through the ServiceAccount of a controller in ${namespace}. ${elsewhere}` };
+  examined.add(namespace);
+  const account = await findPowerfulAccount(client, namespace, async (other) => {
+    if (examined.has(other)) return false;
+    const { how, needsBaseline = false } = await findRootAccess(client, "edit", other, examined);
+    return how !== undefined || needsBaseline;
+  });
+  if (account === "unknown")
+    return {
+      how: `if a ServiceAccount in ${namespace} can, which could not be checked. To check that, run this as an administrator.`,
+    };
   if (account !== undefined)
-    return { how: `through the ServiceAccount ${account} in ${namespace}. To prevent that, use another namespace.` };
+    return {
+      how: `through the ServiceAccount ${displayName(account.name)} in ${namespace}, which may ${account.permission}. ${elsewhere}`,
+    };
 
   const found = await client.get(resourceReferences.namespaces, { name: namespace }).catch((error: unknown) => {
     if (isReason(error, "NotFound", "Forbidden")) return isReason(error, "NotFound") ? "missing" : "hidden";
@@ -40,19 +56,6 @@ export async function findRootAccess(
   if (level === "baseline" || level === "restricted") return {};
   if (level === undefined && pods !== undefined) return { needsBaseline: true };
   return { how: `because the namespace ${namespace} does not enforce Pod Security. ${remedy}` };
-}
-
-/** An editor can act as any ServiceAccount of the namespace. */
-async function findPowerfulAccount(client: Client, namespace: string): Promise<string | undefined> {
-  const { items } = await client.list(resourceReferences.clusterRoleBindings).catch((error: unknown) => {
-    if (isReason(error, "Forbidden")) return { items: [] };
-    throw error;
-  });
-  const account = items
-    .filter(({ roleRef }) => ["cluster-admin", "admin", "edit"].includes(roleRef.name))
-    .flatMap(({ subjects = [] }) => subjects)
-    .find((subject) => subject.kind === "ServiceAccount" && subject.namespace === namespace);
-  return account && displayName(account.name);
 }
 
 /** Returns undefined if the caller may not label the namespace. Pod Security does not stop pods that exist already. */
