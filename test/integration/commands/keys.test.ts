@@ -1,6 +1,7 @@
 import { expect } from "bun:test";
 import { readFileSync, statSync } from "node:fs";
 import * as certificates from "#cluster/certificates/index.ts";
+import { createCa, issueCertificate } from "#lib/pki/index.ts";
 import {
   dryRuns,
   formats,
@@ -37,6 +38,35 @@ const certificate = (name: string, days: number, ...names: string[]) => ({
   authority: "ca",
   notBeforeMs: nowMs - dayMs,
   notAfterMs: nowMs + days * dayMs,
+});
+
+transcript("certs api-ca permits only the names that servers report, and lists them", async () => {
+  const ca = await createCa({ commonName: "ca", nowMs, validDays: 9 });
+  const serving = await issueCertificate(ca, {
+    commonName: "m1",
+    usages: ["server"],
+    dnsNames: ["m1"],
+    nowMs,
+    validDays: 9,
+  });
+  writeFile("pki/ca.crt", ca.certificate);
+  writeFile("pki/ca.key", ca.key);
+  writeFile("pki/apiserver.crt", serving.certificate);
+  const report = (node: string, ...names: string[]) => ({
+    node,
+    certificates: [certificate("apiserver", 9, ...names)],
+  });
+  const printed: string[] = [];
+  await run("certs api-ca --data-dir $DIR", {
+    [list]: { nodes: [report("m2", "m2", "10.0.0.2"), report("w1", "bank.example"), report("unknown", "bank.test")] },
+    "GET /kubun/v1/members": [
+      { name: "m2", role: "learner" },
+      { name: "w1", role: "worker" },
+    ],
+    io: { out: (text) => void printed.push(text) },
+  });
+  const encoded = atob(printed.join("").replaceAll(/-----.*-----|\s/g, ""));
+  expect(["m2", "bank.example", "bank.test"].map((name) => encoded.includes(name))).toEqual([true, false, false]);
 });
 
 transcript("certs show fails if a certificate expires within the given time", async () => {

@@ -5,8 +5,10 @@ import { UsageError } from "#cli/errors.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import type { CertificateList } from "#cluster/certificates/index.ts";
+import type { MemberInfo } from "#cluster/membership/index.ts";
 import { canonicalIp } from "#lib/base/index.ts";
 import { constrainCa, describeCertificate, parseCa, readPkiFiles } from "#lib/pki/index.ts";
+import { membersPath } from "../member/members.ts";
 import { adminConnectionOptions, nodeCertificatesPath } from "./certificates.ts";
 
 const syntax = defineCommand(
@@ -27,22 +29,18 @@ async function printApiCa(io: Io, options: OptionsOf<typeof syntax>): Promise<vo
   if (ca === undefined || serving === undefined)
     throw new UsageError(`${paths.root} holds no server; run this on a server, with sudo or with its --data-dir`);
   // A client rejects a certificate if any of its names is not permitted, and each server has some of its own.
-  const { nodes } = await requestJson<CertificateList>(
-    io,
-    adminConnectionOptions(options),
-    "GET",
-    nodeCertificatesPath,
-  );
-  const reported = nodes.flatMap(({ certificates }) => certificates.filter(({ name }) => name === "apiserver"));
+  const connection = adminConnectionOptions(options);
+  const { nodes } = await requestJson<CertificateList>(io, connection, "GET", nodeCertificatesPath);
+  // A compromised worker may report any certificate.
+  const members = await requestJson<readonly MemberInfo[]>(io, connection, "GET", membersPath);
+  const reported = nodes
+    .filter(({ node }) => members.some(({ name, role }) => name === node && role !== "worker"))
+    .flatMap(({ certificates }) => certificates.filter(({ name }) => name === "apiserver"));
   const names = [...new Set([describeCertificate(serving, ca.trusted), ...reported].flatMap((each) => each.names))];
   const domains = names.flatMap((name) => (canonicalIp(name) ? [] : name.replace(/^\*\./, "")));
-  io.out(
-    `${(
-      await constrainCa(
-        ca.published,
-        domains,
-        names.flatMap((name) => canonicalIp(name) ?? []),
-      )
-    ).trimEnd()}\n`,
+  const addresses = names.flatMap((name) => canonicalIp(name) ?? []);
+  io.out(`${(await constrainCa(ca.published, domains, addresses)).trimEnd()}\n`);
+  io.error(
+    `This CA is valid for these names with their subdomains, and these addresses: ${[...new Set([...domains, ...addresses])].join(", ")}\n`,
   );
 }
