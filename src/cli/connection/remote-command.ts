@@ -1,13 +1,13 @@
 /** The protocol v5.channel.k8s.io over a WebSocket: the first byte of each message is the channel. */
 import type { Pod } from "#api/types/core.v1.ts";
 import type { Status } from "#api/types/meta.v1.ts";
-import { concatBytes } from "#lib/base/index.ts";
+import { withHeader } from "#lib/base/index.ts";
 import { UsageError } from "../errors.ts";
 import type { Io, ScreenSize } from "../terminal/io.ts";
 import type { Session } from "./session.ts";
 
 const channel = { stdin: 0, stdout: 1, stderr: 2, error: 3, resize: 4, close: 255 } as const;
-const frameBytesMax = 32 * 1024;
+const frameBytesMax = 256 * 1024;
 
 export interface StreamRequest {
   readonly container: string;
@@ -34,7 +34,7 @@ interface ExecOptions {
 /** Returns the exit code of the remote process. */
 export async function runRemoteCommand(io: Io, session: Session, path: string, options: ExecOptions): Promise<number> {
   const connection = await session.openSocket(path, "v5.channel.k8s.io", io.signal);
-  const send = (id: number, bytes: Uint8Array) => connection.send(concat(id, bytes));
+  const send = (id: number, bytes: Uint8Array) => connection.send(withHeader([id], bytes));
   const resize = ({ columns, rows }: ScreenSize) =>
     void send(channel.resize, new TextEncoder().encode(JSON.stringify({ Width: columns, Height: rows })));
   const restore = options.tty ? io.enterRawMode?.(resize) : undefined;
@@ -76,8 +76,6 @@ async function receive(io: Io, messages: AsyncIterable<Uint8Array>): Promise<num
   }
   return exitCode;
 }
-
-const concat = (id: number, bytes: Uint8Array) => concatBytes([Uint8Array.of(id), bytes]);
 
 function readExit(io: Io, text: string): number {
   const status = JSON.parse(text) as Status;

@@ -1,4 +1,5 @@
 /** Encodes and decodes SPDY/3.1 frames. Header blocks need their connection's compression state. */
+import { concatBytes, withHeader } from "#lib/base/index.ts";
 import type { HeaderBlockCodec } from "./header-compression.ts";
 
 export type SpdyHeaders = Readonly<Record<string, string>>;
@@ -113,22 +114,11 @@ export function encodeFrame(frame: SendableFrame, compress: HeaderBlockCodec): U
 }
 
 function control(type: keyof typeof controlTypes, fin: boolean, ...parts: readonly Uint8Array[]): Uint8Array {
-  return withHead((0x80000000 | (version << 16) | controlTypes[type]) >>> 0, fin ? finFlag : 0, ...parts);
+  return withHead((0x80000000 | (version << 16) | controlTypes[type]) >>> 0, fin ? finFlag : 0, concatBytes(parts));
 }
 
-function withHead(first: number, flags: number, ...parts: readonly Uint8Array[]): Uint8Array {
-  const length = parts.reduce((sum, part) => sum + part.length, 0);
-  const frame = new Uint8Array(frameHeaderBytes + length);
-  const view = new DataView(frame.buffer);
-  view.setUint32(0, first);
-  view.setUint32(4, ((flags << 24) | length) >>> 0);
-  let offset = frameHeaderBytes;
-  for (const part of parts) {
-    frame.set(part, offset);
-    offset += part.length;
-  }
-  return frame;
-}
+const withHead = (first: number, flags: number, body: Uint8Array): Uint8Array =>
+  withHeader(words(first, ((flags << 24) | body.length) >>> 0), body);
 
 function words(...values: readonly number[]): Uint8Array {
   const bytes = new Uint8Array(values.length * 4);

@@ -13,7 +13,7 @@ export interface StreamConnection {
   onDone(streamId: number): void;
 }
 
-const dataBytesMax = 32 * 1024;
+const dataBytesMax = 256 * 1024;
 const cancelStatus = 5;
 
 export class SpdyStream {

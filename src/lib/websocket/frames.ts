@@ -1,5 +1,5 @@
 /** Encodes and decodes WebSocket frames (RFC 6455 §5.2). */
-import type { ByteReader } from "#lib/base/index.ts";
+import { type ByteReader, withHeader } from "#lib/base/index.ts";
 
 export const opcodes = { continuation: 0, text: 1, binary: 2, close: 8, ping: 9, pong: 10 } as const;
 
@@ -75,15 +75,14 @@ export async function readFrame(reader: ByteReader, rules: FrameRules): Promise<
 export function encodeFrame(opcode: number, payload: Uint8Array, mask?: Uint8Array): Uint8Array {
   const { length } = payload;
   const extended = length < 126 ? 0 : length < 65_536 ? 2 : 8;
-  const frame = new Uint8Array(2 + extended + (mask ? 4 : 0) + length);
-  const view = new DataView(frame.buffer);
-  frame[0] = 0x80 | opcode;
-  frame[1] = (mask ? 0x80 : 0) | (extended === 0 ? length : extended === 2 ? 126 : 127);
+  const header = new Uint8Array(2 + extended + (mask ? 4 : 0));
+  const view = new DataView(header.buffer);
+  header[0] = 0x80 | opcode;
+  header[1] = (mask ? 0x80 : 0) | (extended === 0 ? length : extended === 2 ? 126 : 127);
   if (extended === 2) view.setUint16(2, length);
   if (extended === 8) view.setBigUint64(2, BigInt(length));
-  if (mask) frame.set(mask, 2 + extended);
-  frame.set(mask ? applyMask(mask, payload) : payload, 2 + extended + (mask ? 4 : 0));
-  return frame;
+  if (mask) header.set(mask, 2 + extended);
+  return withHeader(header, mask ? applyMask(mask, payload) : payload);
 }
 
 export const webSocketProtocolError = (message: string): WebSocketError =>
@@ -91,7 +90,10 @@ export const webSocketProtocolError = (message: string): WebSocketError =>
 
 /** XOR is its own inverse, so this function masks and unmasks. */
 function applyMask(mask: Uint8Array, payload: Uint8Array): Uint8Array {
-  const result = new Uint8Array(payload.length);
-  for (let index = 0; index < payload.length; index++) result[index] = payload[index]! ^ mask[index & 3]!;
+  const words = new Int32Array(Math.ceil(payload.length / 4));
+  const result = new Uint8Array(words.buffer, 0, payload.length);
+  result.set(payload);
+  const word: number = new Int32Array(new Uint8Array(mask).buffer)[0]!;
+  for (let index = 0; index < words.length; index++) words[index] ^= word;
   return result;
 }

@@ -24,6 +24,8 @@ export interface ExchangeOptions {
 const gathering = { bytesMax: 16 * 1024, msMax: 100 };
 /** Responses are written in chunks of this size, so that a client that does not read ties up little memory. */
 const pieceBytes = 64 * 1024;
+/** A tunnel's chunks are as large as one read of a socket, and each piece costs a system call. */
+const tunnelPieceBytes = 512 * 1024;
 const nextBytesMax = 1024 * 1024;
 /** Responses up to this length are read whole, which is faster than streaming. */
 const wholeBytesMax = 1024 * 1024;
@@ -70,7 +72,8 @@ export class Exchange implements BodyEvents, OpenExchange {
 
   onData(bytes: Uint8Array): void {
     if (this.#head.hasBody && this.#sink !== undefined) this.#holdChunk(bytes.length);
-    this.#sink?.write(new Uint8Array(bytes));
+    // A body's chunks may be kept for long, and must not keep the socket's whole read alive.
+    this.#sink?.write(this.#head.hasBody ? new Uint8Array(bytes) : bytes);
   }
 
   onEnd(): void {
@@ -328,8 +331,9 @@ export class Exchange implements BodyEvents, OpenExchange {
   /** Returns a promise only if the client has to read first. */
   #write(bytes: Uint8Array, from = 0): Promise<void> | undefined {
     const stream = this.#stream;
-    for (let at = from; at < bytes.length && !this.#gone.signal.aborted; at += pieceBytes) {
-      stream.write(bytes.length <= pieceBytes ? bytes : bytes.subarray(at, at + pieceBytes));
+    const step = this.#head.upgrade === undefined ? pieceBytes : tunnelPieceBytes;
+    for (let at = from; at < bytes.length && !this.#gone.signal.aborted; at += step) {
+      stream.write(bytes.length <= step ? bytes : bytes.subarray(at, at + step));
       if (!stream.isFull) continue;
       const drained = new Promise<void>((resolve) => (this.#onDrained = resolve));
       // Meanwhile, the response stream already holds its next chunk.
@@ -337,7 +341,7 @@ export class Exchange implements BodyEvents, OpenExchange {
       this.#options.hold(heldBytes);
       return drained.then(() => {
         this.#options.hold(-heldBytes);
-        return this.#write(bytes, at + pieceBytes);
+        return this.#write(bytes, at + step);
       });
     }
     return undefined;

@@ -1,6 +1,6 @@
 /** Exec and attach over WebSocket. The first byte of each message is its channel. */
 import type { RemoteCommandClient, RemoteCommandStreams } from "./remote-command.ts";
-import { concatBytes } from "#lib/base/index.ts";
+import { withHeader } from "#lib/base/index.ts";
 import type { WebSocketConnection } from "#lib/websocket/index.ts";
 
 /**
@@ -67,17 +67,14 @@ export function withBase64Channels(socket: WebSocketConnection): WebSocketConnec
       for await (const text of socket.messages()) {
         if (text.length === 0) continue;
         const payload = Uint8Array.fromBase64(new TextDecoder().decode(text.subarray(1)));
-        yield concatBytes([Uint8Array.of(text[0]! - digitZero), payload]);
+        yield withHeader([text[0]! - digitZero], payload);
       }
     },
   };
 }
 
 export function sendOnChannel(socket: WebSocketConnection, channel: number, bytes: Uint8Array): Promise<void> {
-  const message = new Uint8Array(1 + bytes.length);
-  message[0] = channel;
-  message.set(bytes, 1);
-  return socket.send(message);
+  return socket.send(withHeader([channel], bytes));
 }
 
 /** Parses `{"Width":80,"Height":24}`, and ignores anything else. */

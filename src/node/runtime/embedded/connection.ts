@@ -72,20 +72,20 @@ export class ShimConnection {
     this.#write(encodeMessage(message));
   }
 
-  /** Sends bytes and waits for the peer to acknowledge them. Throws if the connection closes first. */
+  /** Sends bytes, and waits until the stream's window has space again. Throws if the connection closes first. */
   send(stream: number, bytes: Uint8Array): Promise<void> {
     const state = this.#stream(stream);
     for (let offset = 0; offset < bytes.byteLength; offset += dataBytesMax) {
       this.#write(encodeData(stream, bytes.subarray(offset, offset + dataBytesMax)));
     }
     state.sent += bytes.byteLength;
-    return this.#untilAcknowledged(state, state.sent);
+    return this.#untilAcknowledged(state, state.sent - windowBytes);
   }
 
-  /** Waits until the stream's window has space. */
-  waitForWindow(stream: number): Promise<void> {
+  /** Waits until the peer has acknowledged all of the stream's bytes. Throws if the connection closes first. */
+  flush(stream: number): Promise<void> {
     const state = this.#stream(stream);
-    return this.#untilAcknowledged(state, state.sent - windowBytes);
+    return state.acknowledged >= state.sent ? Promise.resolve() : this.#untilAcknowledged(state, state.sent);
   }
 
   sendEnd(stream: number): void {
@@ -163,8 +163,8 @@ export class ShimConnection {
   }
 
   #untilAcknowledged(state: OutgoingStream, until: number): Promise<void> {
-    if (state.acknowledged >= until) return Promise.resolve();
     if (this.#closed) return Promise.reject(new Error("the process is gone"));
+    if (state.acknowledged >= until) return Promise.resolve();
     return new Promise((resolve, reject) => state.waiting.push({ until, resolve, reject }));
   }
 

@@ -5,6 +5,8 @@
  * request `message` and one response `message`. For exec, attach and dial, both sides then exchange stream frames. Each
  * stream has its own flow control window, so a slow reader never blocks another stream or the socket.
  */
+import { withHeader } from "#lib/base/index.ts";
+
 export const frameTypes = { message: 1, data: 2, ack: 3, end: 4, resize: 5 } as const;
 export type FrameType = (typeof frameTypes)[keyof typeof frameTypes];
 
@@ -14,18 +16,22 @@ export interface Frame {
 }
 
 /** The maximum number of unacknowledged bytes per stream. */
-export const windowBytes = 256 * 1024;
+export const windowBytes = 1024 * 1024;
 /** The maximum payload of a data frame. */
-export const dataBytesMax = 64 * 1024;
+export const dataBytesMax = 256 * 1024;
 const payloadBytesMax = 16 * 1024 * 1024;
 const headerBytes = 5;
 
+const headerOf = (type: FrameType, length: number): readonly number[] => [
+  length,
+  length >> 8,
+  length >> 16,
+  length >> 24,
+  type,
+];
+
 export function encodeFrame(type: FrameType, payload: Uint8Array): Uint8Array {
-  const frame = new Uint8Array(headerBytes + payload.byteLength);
-  new DataView(frame.buffer).setUint32(0, payload.byteLength, true);
-  frame[4] = type;
-  frame.set(payload, headerBytes);
-  return frame;
+  return withHeader(headerOf(type, payload.byteLength), payload);
 }
 
 export function encodeMessage(message: unknown): Uint8Array {
@@ -37,10 +43,7 @@ export function decodeMessage(payload: Uint8Array): unknown {
 }
 
 export function encodeData(stream: number, bytes: Uint8Array): Uint8Array {
-  const payload = new Uint8Array(1 + bytes.byteLength);
-  payload[0] = stream;
-  payload.set(bytes, 1);
-  return encodeFrame(frameTypes.data, payload);
+  return withHeader([...headerOf(frameTypes.data, 1 + bytes.byteLength), stream], bytes);
 }
 
 export function encodeAck(stream: number, bytes: number): Uint8Array {

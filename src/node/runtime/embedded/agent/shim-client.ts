@@ -107,7 +107,7 @@ export class ShimClient {
     });
     const writable = new WritableStream<Uint8Array>({
       write: (bytes) => connection.send(stdioStreamIds.stdin, bytes),
-      close: () => connection.sendEnd(stdioStreamIds.stdin),
+      close: () => connection.flush(stdioStreamIds.stdin).then(() => connection.sendEnd(stdioStreamIds.stdin)),
       abort: () => connection.end(),
     });
     return { readable: incoming.readable(() => connection.end()), writable };

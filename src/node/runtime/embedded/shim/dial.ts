@@ -21,9 +21,8 @@ export async function serveDial(connection: ShimConnection, pause: number, port:
             writer = new BufferedWriter(socket);
           },
           data: (socket, bytes) => {
-            void connection.send(stdioStreamIds.stdout, bytes.slice()).catch(() => undefined);
             socket.pause();
-            void connection.waitForWindow(stdioStreamIds.stdout).then(
+            void connection.send(stdioStreamIds.stdout, bytes).then(
               () => socket.resume(),
               () => socket.terminate(),
             );

@@ -59,11 +59,5 @@ export function serveSession({ connection, stdio, pid, exited }: SessionOptions)
 
 /** Sends bytes, keeping at most one window in flight. Drops them if the connection is lost. */
 export async function sendStreamData(connection: ShimConnection, stream: number, bytes: Uint8Array): Promise<void> {
-  if (connection.closed) return;
-  try {
-    void connection.send(stream, bytes).catch(() => undefined);
-    await connection.waitForWindow(stream);
-  } catch {
-    return;
-  }
+  if (!connection.closed) await connection.send(stream, bytes).catch(() => undefined);
 }
