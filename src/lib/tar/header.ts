@@ -177,7 +177,7 @@ export function parseTarNumber(bytes: Uint8Array): number {
   return text === "" ? 0 : Number.parseInt(text, 8);
 }
 
-function checksum(block: Uint8Array | Int8Array): number {
+export function checksum(block: Uint8Array | Int8Array): number {
   let sum = 0;
   for (let index = 0; index < blockBytes; index++) sum += index >= 148 && index < 156 ? 0x20 : block[index]!;
   return sum;

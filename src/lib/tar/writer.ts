@@ -2,7 +2,8 @@
  * Writes tar archives (ustar and pax). By default, entries are owned by root and have mtime 0, so the output is
  * reproducible.
  */
-import { blockBytes, paddedSize } from "./header.ts";
+import { concatBytes } from "#lib/base/index.ts";
+import { blockBytes, checksum, paddedSize } from "./header.ts";
 
 export type NewTarEntry = { readonly name: string; readonly mode: number } & Origin &
   (
@@ -28,16 +29,35 @@ export const fileEntry = (name: string, mode: number, content: Uint8Array): NewT
   read: () => [content],
 });
 
+/** Headers and small files are gathered into chunks of about this size, because each chunk costs its consumer a write. */
+const batchBytes = 128 * 1024;
+
 export async function* writeTar(
   entries: Iterable<NewTarEntry> | AsyncIterable<NewTarEntry>,
 ): AsyncIterable<Uint8Array> {
+  const batch: Uint8Array[] = [];
+  let length = 0;
+  const add = (chunk: Uint8Array): void => {
+    batch.push(chunk);
+    length += chunk.length;
+  };
+  const take = (): Uint8Array => {
+    length = 0;
+    return batch.length === 1 ? batch.pop()! : concatBytes(batch.splice(0));
+  };
   for await (const entry of entries) {
-    yield* headersOf(entry);
-    if (entry.type !== "file") continue;
-    yield* entry.read();
-    yield new Uint8Array(paddedSize(entry.size) - entry.size);
+    for (const header of headersOf(entry)) add(header);
+    if (entry.type === "file") {
+      for await (const chunk of entry.read()) {
+        add(chunk);
+        if (length >= batchBytes) yield take();
+      }
+      add(new Uint8Array(paddedSize(entry.size) - entry.size));
+    }
+    if (length >= batchBytes) yield take();
   }
-  yield new Uint8Array(2 * blockBytes);
+  add(new Uint8Array(2 * blockBytes));
+  yield take();
 }
 
 const typeFlags = { file: "0", hardlink: "1", symlink: "2", directory: "5" } as const;
@@ -46,7 +66,8 @@ const typeFlags = { file: "0", hardlink: "1", symlink: "2", directory: "5" } as 
 const sizeMax = 8 ** 11 - 1;
 /** The UID and GID fields have seven octal digits. */
 const idMax = 8 ** 7 - 1;
-const encode = (text: string) => new TextEncoder().encode(text);
+const encoder = new TextEncoder();
+const encode = (text: string) => encoder.encode(text);
 
 function* headersOf(entry: NewTarEntry): Iterable<Uint8Array> {
   const { name, mode, uid = 0, gid = 0, mtime = 0 } = entry;
@@ -89,13 +110,12 @@ interface Fields extends Origin {
 function headerOf(entry: Fields): Uint8Array {
   const header = new Uint8Array(blockBytes);
   const put = (offset: number, length: number, text: string) =>
-    new TextEncoder().encodeInto(text, header.subarray(offset, offset + length));
+    encoder.encodeInto(text, header.subarray(offset, offset + length));
   const putNumber = (offset: number, digits: number, value: number) =>
     put(offset, digits, value.toString(8).padStart(digits, "0"));
-  put(0, 100, entry.name);
+  const { written } = put(0, 100, entry.name);
   // Some readers treat a name truncated after a slash as a directory.
-  for (let last = header.subarray(0, 100).findLastIndex(Boolean); entry.flag === "0" && header[last] === 0x2f;)
-    header[last--] = 0;
+  for (let last = written - 1; entry.flag === "0" && header[last] === 0x2f;) header[last--] = 0;
   putNumber(100, 7, entry.mode);
   putNumber(108, 7, entry.uid ?? 0);
   putNumber(116, 7, entry.gid ?? 0);
@@ -104,9 +124,6 @@ function headerOf(entry: Fields): Uint8Array {
   put(156, 1, entry.flag);
   put(157, 100, entry.target);
   put(257, 8, "ustar\x0000");
-  // The checksum counts its own field as spaces.
-  put(148, 8, " ".repeat(8));
-  const checksum = header.reduce((sum, byte) => sum + byte, 0);
-  put(148, 7, `${checksum.toString(8).padStart(6, "0")}\0`);
+  put(148, 8, `${checksum(header).toString(8).padStart(6, "0")}\0 `);
   return header;
 }

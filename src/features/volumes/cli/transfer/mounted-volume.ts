@@ -80,9 +80,10 @@ export async function mountVolume(
     ),
   );
   await withProgress(io, `mounting ${claimName}`, async () => {
-    const endMs = io.clock.monotonicMs() + mountMsMax;
+    const startMs = io.clock.monotonicMs();
     while (pod.status?.containerStatuses?.[0]?.state?.waiting?.reason !== volumesMountedReason) {
-      if (io.clock.monotonicMs() > endMs || pod.status?.phase === "Failed") {
+      const waitedMs = io.clock.monotonicMs() - startMs;
+      if (waitedMs > mountMsMax || pod.status?.phase === "Failed") {
         const { items } = await client.list(events, {
           namespace,
           fieldSelector: `involvedObject.uid=${uid},type=Warning`,
@@ -93,7 +94,7 @@ export async function mountVolume(
           : 'run "agent status" for next steps';
         throw new UsageError(`cannot mount ${claimName}: ${oneLine(cause)}; ${remedy}`);
       }
-      await sleep(io.clock, 200);
+      await sleep(io.clock, Math.min(200, 15 + waitedMs / 4));
       pod = await client.get(pods, { namespace, name });
     }
   });
