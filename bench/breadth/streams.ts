@@ -25,7 +25,8 @@ export async function timeStreams(stage: Stage): Promise<void> {
       kubectl: `curl 127.0.0.1:8001/in > ${shared}/out`,
       agent: `curl 127.0.0.1:8002/in > ${shared}/out`,
     },
-    "exec input": bothClients((client) => `${client} exec -i web -- sh -c 'cat > ${shared}/out' < ${shared}/in`),
+    // Without `exit`, the shell becomes `cat`. Upstream then sees its output closed, and ends the session.
+    "exec input": bothClients((client) => `${client} exec -i web -- sh -c 'cat > ${shared}/out; exit' < ${shared}/in`),
     "exec output": bothClients((client) => `${client} exec web -- cat ${shared}/in > ${shared}/out`),
     "cp to a pod": bothClients((client) => `${client} cp ${shared}/in web:${shared}/out`),
     "cp from a pod": bothClients((client) => `${client} cp web:${shared}/in ${shared}/out`),

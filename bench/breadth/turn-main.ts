@@ -43,6 +43,9 @@ async function startNode(stack: AsyncDisposableStack): Promise<void> {
   for (const [name, data] of Object.entries(files)) writeFileSync(join(stage.directory, name), atob(data!));
   const options = ["silent", "show-error", "fail", ...Object.keys(files).map((name) => `${name} ${name}`)];
   writeFileSync(join(stage.directory, ".curlrc"), options.join("\n"));
+  // kubeadm would create this binding in a later phase.
+  const binding = "kubelet-client --clusterrole system:kubelet-api-admin --user kube-apiserver-kubelet-client";
+  if (turn.system === "upstream") await stage.run(`kubectl create clusterrolebinding ${binding}`);
 }
 
 async function startPair(stack: AsyncDisposableStack): Promise<void> {
