@@ -75,8 +75,8 @@ const none: readonly string[] = [];
 type Labels = Pod["metadata"]["labels"];
 
 /**
- * Indexes selectors by namespace and by one label that they require. Selectors with no required label are stored under
- * "".
+ * Indexes selectors by namespace and by one label that they require: the least used, because the selectors of one
+ * application often share their first. Selectors with no required label are stored under "".
  */
 class SelectorIndex {
   readonly #namespaces = new Map<string, Map<string, Map<string, Selector>>>();
@@ -84,7 +84,8 @@ class SelectorIndex {
   add(namespace: string, key: string, selector: Selector): void {
     let byLabel = this.#namespaces.get(namespace);
     if (!byLabel) this.#namespaces.set(namespace, (byLabel = new Map()));
-    const [label = ""] = requiredLabels(selector);
+    const usesOf = (label: string): number => byLabel.get(label)?.size ?? 0;
+    const [label = ""] = requiredLabels(selector).toSorted((a, b) => usesOf(a) - usesOf(b));
     const known = byLabel.get(label);
     if (known) known.set(key, selector);
     else byLabel.set(label, new Map([[key, selector]]));
@@ -93,7 +94,7 @@ class SelectorIndex {
   delete(namespace: string, key: string, selector: Selector | undefined): void {
     if (selector === undefined) return;
     const byLabel = this.#namespaces.get(namespace);
-    const [label = ""] = requiredLabels(selector);
+    const label = requiredLabels(selector).find((each) => byLabel?.get(each)?.has(key)) ?? "";
     const known = byLabel?.get(label);
     known?.delete(key);
     if (known?.size === 0) byLabel!.delete(label);

@@ -89,6 +89,7 @@ export class ProjectObserver {
   #next: Promise<ProjectSnapshot> | undefined;
   #sinceMs: number;
   #hasNewCaller = false;
+  #objectCount = 0;
   /** The last snapshot for which the nodes were listed. */
   #withNodes: ProjectSnapshot | undefined;
 
@@ -107,15 +108,18 @@ export class ProjectObserver {
     }
   }
 
-  /** The poll interval grows with the time that the newest caller has waited. */
+  /** The poll interval grows with the time that the newest caller has waited, and with the cost of a snapshot. */
   async #read(): Promise<ProjectSnapshot> {
     const { clock } = this.#handle;
-    await sleep(clock, Math.min(500, 15 + (clock.now() - this.#sinceMs) / 25));
+    await sleep(clock, Math.min(500, 15 + (clock.now() - this.#sinceMs) / 25 + this.#objectCount / 2));
     await this.#handle.awaitChange?.(() => this.#hasNewCaller);
     this.#hasNewCaller = false;
     this.#next = undefined;
     const last = this.#withNodes;
-    if (last && clock.now() - last.nowMs < nodesAgeMsMax) return takeProjectSnapshot(this.#handle, last.silentNodes);
-    return (this.#withNodes = await takeProjectSnapshot(this.#handle));
+    const silentNodes = last && clock.now() - last.nowMs < nodesAgeMsMax ? last.silentNodes : undefined;
+    const snapshot = await takeProjectSnapshot(this.#handle, silentNodes);
+    if (silentNodes === undefined) this.#withNodes = snapshot;
+    this.#objectCount = snapshot.workloads.length + snapshot.pods.length + snapshot.services.length;
+    return snapshot;
   }
 }
