@@ -94,6 +94,6 @@ function applyMask(mask: Uint8Array, payload: Uint8Array): Uint8Array {
   const result = new Uint8Array(words.buffer, 0, payload.length);
   result.set(payload);
   const word: number = new Int32Array(new Uint8Array(mask).buffer)[0]!;
-  for (let index = 0; index < words.length; index++) words[index] ^= word;
+  for (let index = 0; index < words.length; index++) words[index] = words[index]! ^ word;
   return result;
 }
