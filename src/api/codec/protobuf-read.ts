@@ -68,10 +68,13 @@ function tableOf(type: StructType): readonly (Field | undefined)[] {
   return table;
 }
 
+const windowBytes = 16 * 1024;
+
 class MessageReader extends WireReader {
   #depth = 0;
-  /** The message decoded as Latin-1, with one character per byte. */
-  readonly #latin1 = new TextDecoder("latin1").decode(this.bytes);
+  /** A part of the message, decoded as Latin-1 with one character per byte. It leaves out large binary values. */
+  #window = "";
+  #windowStart = 0;
 
   /** Objects consist mostly of short ASCII strings. Slicing those from one string is faster than decoding each. */
   override string(): string {
@@ -79,9 +82,14 @@ class MessageReader extends WireReader {
     const start = this.at;
     this.at = end;
     for (let index = start; index < end; index++) {
-      if (this.bytes[index]! >= 0x80) return new TextDecoder().decode(this.bytes.subarray(start, end));
+      if (this.bytes[index]! >= 0x80 || end - start > windowBytes)
+        return new TextDecoder().decode(this.bytes.subarray(start, end));
     }
-    return this.#latin1.slice(start, end);
+    if (start < this.#windowStart || end > this.#windowStart + this.#window.length) {
+      this.#window = new TextDecoder("latin1").decode(this.bytes.subarray(start, start + windowBytes));
+      this.#windowStart = start;
+    }
+    return this.#window.slice(start - this.#windowStart, end - this.#windowStart);
   }
 
   struct(target: Record<string, unknown>, type: StructType): void {

@@ -198,3 +198,11 @@ describe("corrupt bodies", () => {
     expect(() => decode(bytes)).toThrow("proto: integer overflow");
   });
 });
+
+test("decodes short, long and non-ASCII strings among large binary values", () => {
+  const texts = ["a", "é", "x".repeat(16_383), "y".repeat(16_385), "z".repeat(9000)];
+  const data = Object.fromEntries(Array.from({ length: 40 }, (_, index) => [`k${index}`, texts[index % texts.length]]));
+  const binaryData = { a: new Uint8Array(50_000).fill(0x9f).toBase64(), b: "AAEC" };
+  const configMap = { apiVersion: "v1", kind: "ConfigMap", metadata: { name: "a" }, data, binaryData };
+  expect(roundTrip(configMap)).toEqual(configMap);
+});

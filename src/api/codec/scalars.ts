@@ -2,7 +2,7 @@
  * Converts JSON scalars to their stored form. Quantities and times are normalized as upstream, so clients read back the
  * same text from either server.
  */
-import { type Int64, isNumeric, jsonNumber } from "#lib/base/index.ts";
+import { type Int64, isBase64, isNumeric, jsonNumber } from "#lib/base/index.ts";
 import { formatQuantity, isCanonicalQuantity, quantityFormatMessage, tryParseQuantity } from "../meta/quantity.ts";
 import type { Scalar } from "../schema/index.ts";
 import { DecodeError } from "./errors.ts";
@@ -130,7 +130,7 @@ function readQuantity(value: unknown): string {
 
 function readBase64(value: string): string {
   const text = /[\r\n]/.test(value) ? value.replaceAll(/[\r\n]/g, "") : value;
-  if (text.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text)) return text;
+  if (isBase64(text)) return text;
   const bad = /[^A-Za-z0-9+/]/.exec(text);
   throw new DecodeError(`illegal base64 data at input byte ${bad ? bad.index : text.length - (text.length % 4)}`);
 }

@@ -32,6 +32,7 @@ export { SharedCalls } from "./concurrency/shared-calls.ts";
 export { shellQuote, shellQuoteIfNeeded } from "./shell-word.ts";
 export { sleep, untilAborted, raceTimeout } from "./concurrency/sleep.ts";
 export { formatBinaryBytes, formatBytes } from "./encoding/byte-size.ts";
+export { isBase64 } from "./encoding/base64.ts";
 export { concatBytes, withHeader } from "./encoding/bytes.ts";
 export { crc32 } from "./encoding/crc32.ts";
 export { digestOf } from "./encoding/digest.ts";

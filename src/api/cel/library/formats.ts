@@ -7,6 +7,7 @@ import {
   checkQualifiedName,
   maskTrailingDash,
 } from "#api/index.ts";
+import { isBase64 } from "#lib/base/index.ts";
 import { globalOverload, memberOverload, type Overload } from "../functions.ts";
 import { parseTimestamp } from "../time.ts";
 import { OpaqueValue, Optional } from "../values.ts";
@@ -40,7 +41,6 @@ const prefix =
     check(maskTrailingDash(text));
 
 const uuid = /^[0-9a-f]{8}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0-9a-f]{12}$/i;
-const base64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 
 const checks: Readonly<Record<string, Check>> = {
   dns1123Label: checkDns1123Label,
@@ -56,7 +56,7 @@ const checks: Readonly<Record<string, Check>> = {
     return problem === undefined ? [] : [problem];
   },
   uuid: matching((text) => uuid.test(text), "does not match the UUID format"),
-  byte: matching((text) => base64.test(text), "invalid base64"),
+  byte: matching(isBase64, "invalid base64"),
   date: matching((text) => parseTimestamp(`${text}T00:00:00Z`) !== undefined, "invalid date"),
   datetime: matching((text) => parseTimestamp(text) !== undefined, "invalid datetime"),
 };

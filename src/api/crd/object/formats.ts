@@ -1,5 +1,5 @@
 /** The string formats that upstream validates. Other formats are only documentation. */
-import { lookupTable, parseCidr, parseIp } from "#lib/base/index.ts";
+import { isBase64, lookupTable, parseCidr, parseIp } from "#lib/base/index.ts";
 import { checkDns1123Label, checkDns1123Subdomain } from "#api/index.ts";
 
 /** Returns undefined for formats that are not validated. */
@@ -24,7 +24,7 @@ const uuid = (version: string): RegExp =>
 
 const checks = lookupTable<(text: string) => boolean>({
   bsonobjectid: matches(/^[0-9a-f]{24}$/i),
-  byte: matches(/^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/),
+  byte: isBase64,
   cidr: (text) => parseCidr(text) !== undefined,
   creditcard: (text) => isCreditCard(text.replaceAll(/[^0-9]/g, "")),
   date: (text) => isDate(text),

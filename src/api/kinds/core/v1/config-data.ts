@@ -1,4 +1,5 @@
 /** Rules that ConfigMaps and Secrets share: keys are file names, the size is limited, `immutable` forbids changes. */
+import { isBase64 } from "#lib/base/index.ts";
 import { checkConfigMapKey } from "#api/meta/names.ts";
 import { forbiddenField, invalidValue } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
@@ -31,12 +32,10 @@ export function validateImmutableData(next: ConfigData, old: ConfigData): FieldE
   return errors;
 }
 
-const base64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
-
 /** Returns the number of bytes that the text encodes, or undefined if it is not base64. Line breaks are allowed. */
 function base64Length(text: string): number | undefined {
   const packed = /[\r\n]/.test(text) ? text.replace(/[\r\n]/g, "") : text;
-  if (!base64.test(packed)) return undefined;
+  if (!isBase64(packed)) return undefined;
   return (packed.length / 4) * 3 - (packed.endsWith("==") ? 2 : packed.endsWith("=") ? 1 : 0);
 }
 
