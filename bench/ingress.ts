@@ -1,6 +1,6 @@
 /**
- * Compares the Ingress of dist/agent with nginx and Caddy. Each proxy is pinned to the first core, and the load generator
- * and the backend to the others. Also measures the CPU time for changing one route. Needs root.
+ * Compares the Ingress of dist/agent with nginx, Caddy and Traefik. Each proxy is pinned to the first core, and the load
+ * generator and the backend to the others. Also measures the CPU time for changing one route. Needs root.
  *
  *     bun bench/ingress.ts [-o json] [--seconds 3] [--rounds 3] [--connections 32] [--routes 1000] [--only WORKLOAD]
  */
@@ -11,7 +11,7 @@ import { quantile } from "#lab/bench/statistics.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
 import { createCa, issueCertificate } from "#lib/pki/index.ts";
 import { mustRun } from "#scripts/run.ts";
-import { ensureInstalled, ensureTool } from "#scripts/tools.ts";
+import { ensureCondaPackage, ensureInstalled, ensureTool } from "#scripts/tools.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
 import {
@@ -20,6 +20,7 @@ import {
   nginxCommand,
   type ProxyListenPorts,
   type ProxyBenchSetup,
+  traefikCommand,
 } from "./ingress/peers.ts";
 import { BenchRoutes } from "./ingress/routes.ts";
 import { type HttpLoadOptions, ingressWorkloads } from "./ingress/workloads.ts";
@@ -32,7 +33,7 @@ interface Proxy {
   readonly ports: ProxyListenPorts;
 }
 
-await Promise.all([ensureTool("nginx"), ensureTool("caddy")]);
+await Promise.all([ensureTool("nginx"), ensureTool("caddy"), ensureCondaPackage("traefik")]);
 for (const [binary, name] of Object.entries({ wrk: "wrk", h2load: "nghttp2-client", curl: "curl" }))
   await ensureInstalled(binary, name);
 await reexecInNetworkNamespace();
@@ -76,7 +77,11 @@ async function main() {
 
   const proxies: Proxy[] = [{ name: "kubun", pid: ingressPidOf(cluster), ports: { http: 80, https: 443 } }];
   await mustRun(["taskset", "--all-tasks", "--pid", "--cpu-list", proxyCores, String(proxies[0]!.pid)]);
-  for (const [name, commandOf] of Object.entries({ nginx: nginxCommand, Caddy: caddyCommand })) {
+  for (const [name, commandOf] of Object.entries({
+    nginx: nginxCommand,
+    Caddy: caddyCommand,
+    Traefik: traefikCommand,
+  })) {
     const ports = { http: 1080 + proxies.length, https: 1443 + proxies.length };
     proxies.push({ name, ports, pid: spawn(proxyCores, await commandOf(setup, ports)) });
     await eventually(name, async () => (await fetch(`http://${host}:${ports.http}/`)).ok);

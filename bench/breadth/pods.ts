@@ -111,9 +111,10 @@ export async function timeImages(stage: Stage): Promise<void> {
   }
 }
 
+/** One node runs at most 250 pods. */
 export async function timeCompose(stage: Stage): Promise<void> {
   const command = stage.turn.system === "docker" ? "docker-compose" : "agent compose";
-  for (const size of stage.sizes("services", 2, 200)) {
+  for (const size of stage.sizes("services", 2, 200 / Math.max(1, stage.turn.scale))) {
     const service = { image: workloadImage, restart: "always", stop_grace_period: "0s" };
     stage.write("compose.yaml", { services: Object.fromEntries(times(size.count, (index) => [`s${index}`, service])) });
     await stage.time("compose up", size, {

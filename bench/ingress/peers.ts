@@ -1,7 +1,7 @@
-/** Configures the backend, and nginx and Caddy to do the same work as kubun's proxy. */
+/** Configures the backend, and nginx, Caddy and Traefik to do the same work as kubun's proxy. */
 import { closeSync, ftruncateSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { ensureTool } from "#scripts/tools.ts";
+import { cachedCondaBinary, ensureTool } from "#scripts/tools.ts";
 
 export interface ProxyBenchSetup {
   /** Holds `tls.crt` and `tls.key`, and receives the configuration files. */
@@ -88,4 +88,34 @@ export async function caddyCommand(
   const path = join(directory, "caddy.json");
   writeFileSync(path, JSON.stringify(config));
   return [await ensureTool("caddy"), "run", "--config", path];
+}
+
+/** Traefik tries its routers one by one, and the measured host's comes first. JSON is also YAML. */
+export async function traefikCommand(
+  { directory, backend, hosts }: ProxyBenchSetup,
+  ports: ProxyListenPorts,
+): Promise<readonly string[]> {
+  const routers = hosts.flatMap((host, index) => {
+    const common = { rule: `Host(\`${host}\`)`, service: "backend", priority: hosts.length - index };
+    return [
+      [`plain-${index}`, { ...common, entryPoints: ["plain"] }],
+      [`secure-${index}`, { ...common, entryPoints: ["secure"], tls: {} }],
+    ] as const;
+  });
+  const config = {
+    http: {
+      routers: Object.fromEntries<object>(routers),
+      services: { backend: { loadBalancer: { servers: [{ url: `http://${backend}` }] } } },
+    },
+    tls: { certificates: [{ certFile: `${directory}/tls.crt`, keyFile: `${directory}/tls.key` }] },
+  };
+  const path = join(directory, "traefik.yaml");
+  writeFileSync(path, JSON.stringify(config));
+  return [
+    cachedCondaBinary("traefik")!,
+    "--global.checkNewVersion=false",
+    `--entryPoints.plain.address=:${ports.http}`,
+    `--entryPoints.secure.address=:${ports.https}`,
+    `--providers.file.filename=${path}`,
+  ];
 }

@@ -368,13 +368,13 @@ export const benchmarks: readonly Benchmark[] = [
       "Each of 30 pods on one server appends the time to its own replicated volume every second, until the server loses power. " +
       "The pods' times have a resolution of one second. The three servers share one disk and two cores.",
     measurements: {
-      "disk writes of the standby, MB a minute": "megabytesPerMinute",
       "outage of the last pod, s": "lastPodSeconds",
     },
     goals: [
       { title: "greatest age of a copy, s", metric: ["ageMaxSeconds"], atMost: 12 },
       { title: "outage of the first pod, s", metric: ["firstPodSeconds"], atMost: 15 },
       { title: "writes lost in a power cut, s", metric: ["lossSeconds"], atMost: 12 },
+      { title: "disk writes of the standby, MB a minute", metric: ["megabytesPerMinute"], atMost: 26 },
     ],
   },
   {
@@ -540,6 +540,7 @@ export const benchmarks: readonly Benchmark[] = [
       ...(["HTTP/1.1 keep-alive", "TLS with HTTP/2", "new TLS connections", "1 GB download"] as const).flatMap(
         (workload) => [
           { ...ingressOver("nginx", workload, "rate"), atLeast: 0.8 },
+          { ...ingressOver("Traefik", workload, "rate"), atLeast: 2 },
           { ...ingressOver("Caddy", workload, "rate"), atLeast: 1 },
           ...(workload === "1 GB download" ? [] : [{ ...ingressOver("Caddy", workload, "p99Ms"), atMost: 1 }]),
         ],
