@@ -10,7 +10,7 @@ import type { Stage } from "./stage.ts";
 const newNamespace = "kubectl create namespace $RUN; echo $RUN > namespace";
 const inLast = "-n $(cat namespace)";
 const counted = (kind: string, count: number): string =>
-  `(($(kubectl get ${kind} -n $RUN -o name | wc -l) == ${count}))`;
+  `(($(kubectl get ${kind} -n $RUN --no-headers | wc -l) == ${count}))`;
 
 const item = { type: "object", properties: { name: { type: "string", maxLength: 64 }, weight: { type: "integer" } } };
 const spec = {
@@ -52,10 +52,10 @@ async function timeSecrets(stage: Stage): Promise<void> {
       metadata: { name: `s${index}` },
       data: { value: stage.inputs.bytes(`secret ${index}`, 500_000).toBase64() },
     });
-    stage.write("secrets.json", listOf(times(size.count, secretOf)));
+    for (let index = 0; index < size.count; index++) stage.write(`secrets/${index}.json`, secretOf(index));
     await stage.time("create Secrets", size, {
       before: newNamespace,
-      clients: bothClients((client) => `${client} create -n $RUN -f secrets.json`),
+      clients: bothClients((client) => `${client} create -n $RUN -f secrets`),
       after: counted("secrets", size.count),
     });
     const curl = "curl $SERVER/api/v1/namespaces/$(cat namespace)/secrets > list";
