@@ -96,7 +96,8 @@ async function timeCustomResources(stage: Stage): Promise<void> {
     const next = () => ({ apiVersion: orders.apiVersion, kind: orders.kind, ...crdOf(created++) });
     await stage.time("create CRDs", size, {
       before: async () => stage.write("crds.json", listOf(times(size.count, next))),
-      clients: { kubectl: "kubectl create -f crds.json; kubectl wait --for=condition=Established -f crds.json" },
+      // `wait` takes a tenth of a second for each object, however fast the server is.
+      clients: { kubectl: "kubectl wait --for=condition=Established $(kubectl create -f crds.json -o name | tail -1)" },
     });
     await stage.time("explain, with an empty cache", size, {
       before: "rm -rf .kube .cache",
