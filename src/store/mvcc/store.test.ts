@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import * as fc from "fast-check";
 import type { StoreCommand } from "./command.ts";
 import { Store } from "./store.ts";
 
@@ -89,4 +90,31 @@ test("a key that is put and deleted in one revision emits both a put and a delet
     ["delete", 2],
   ]);
   expect([state(store), state(store, 2), store.revision]).toEqual([[], ["a=old@2"], 3]);
+});
+
+test("a page at an earlier revision has the keys and the count that it had then", () => {
+  const key = fc.nat(60).map((number) => `k${number}`);
+  const op = fc.oneof(
+    key.map((key) => ({ type: "put", key, value: new Uint8Array(1) }) as const),
+    key.map((key) => ({ type: "delete", key }) as const),
+    key.map((key) => ({ type: "delete", key, rangeEnd: `${key}2` }) as const),
+  );
+  const ops = fc.array(op, { minLength: 1, maxLength: 3 });
+  fc.assert(
+    fc.property(fc.array(ops, { maxLength: 8 }), ops, key, fc.nat(5), (commands, last, from, limit) => {
+      const store = new Store();
+      for (let number = 0; number < 50; number++) store.apply(put(`k${number}`, ""));
+      const request = { key: from, rangeEnd: "k7", limit, countOnly: limit === 5 };
+      const { revision, ...expected } = store.range(request);
+      store.apply({ type: "compact", revision });
+      for (const success of commands) store.apply({ type: "txn", request: { compare: [], success, failure: [] } });
+      while (store.collectGarbage(100));
+      expect(store.range({ ...request, revision })).toMatchObject(expected);
+
+      const success = [last[0], { type: "range", ...request, revision } as const];
+      const result = store.apply({ type: "txn", request: { compare: [], success, failure: [] } });
+      expect(result).toMatchObject({ response: { responses: [{}, expected] } });
+    }),
+    { seed: 1, numRuns: 500 },
+  );
 });

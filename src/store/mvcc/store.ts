@@ -14,7 +14,7 @@ import type { ApplyResult, StoreCommand } from "./command.ts";
 import { evaluateCompare } from "./compare.ts";
 import { addDigest, digestOfKeyValue, digestOfNumbers, removeDigest } from "./digest.ts";
 import { EventLog } from "./event-log.ts";
-import { keyIntervalOf, isSingleKey } from "./interval.ts";
+import { intervalContains, type KeyInterval, keyIntervalOf, isSingleKey } from "./interval.ts";
 import { OrderedIndex } from "./ordered-index.ts";
 import { applyOverwrite, type Overwrite } from "./overwrite.ts";
 import { StorageError } from "./storage.ts";
@@ -531,9 +531,26 @@ export class Store {
       const kv = record && versionAt(record, revision);
       return { kvs: kv !== undefined && limit > 0 ? [kv] : [], count: kv === undefined ? 0 : 1 };
     }
-    const { from, to } = keyIntervalOf(request.key, request.rangeEnd);
-    const kvs = mergeByKey(collect(this.#live, from, to, revision), collect(this.#tombstoned, from, to, revision));
-    return { kvs: kvs.length > limit ? kvs.slice(0, limit) : kvs, count: kvs.length };
+    const interval = keyIntervalOf(request.key, request.rangeEnd);
+    const count = this.#countPast(interval, revision, limit);
+    const read = (index: OrderedIndex<KeyRecord>): readonly KeyValue[] =>
+      collect(index, interval, revision, count === undefined ? Infinity : limit);
+    const kvs = mergeByKey(read(this.#live), read(this.#tombstoned));
+    return { kvs: kvs.length > limit ? kvs.slice(0, limit) : kvs, count: count ?? kvs.length };
+  }
+
+  /**
+   * Counts by undoing the later changes, so that each page of a long list does not read all that follow. Returns
+   * undefined if reading the keys is cheaper.
+   */
+  #countPast(interval: KeyInterval, revision: number, limit: number): number | undefined {
+    let count = this.#live.count(interval.from, interval.to);
+    if (this.#visibleRevision - revision >= count - limit) return undefined;
+    for (let later = revision + 1; later <= this.#visibleRevision; later++) {
+      for (const { kv } of later > this.#revision ? this.#changes : this.#history.get(later))
+        if (kv.version <= 1 && intervalContains(interval, kv.key)) count += isTombstone(kv) ? 1 : -1;
+    }
+    return count;
   }
 
   #checkRevision(revision: number | undefined): void {
@@ -582,15 +599,15 @@ function versionAt(record: KeyRecord, revision: number): KeyValue | undefined {
 
 function collect(
   index: OrderedIndex<KeyRecord>,
-  from: string,
-  to: string | undefined,
+  { from, to }: KeyInterval,
   revision: number,
+  limit: number,
 ): readonly KeyValue[] {
   const kvs: KeyValue[] = [];
   index.scan(from, to, (record) => {
     const kv = versionAt(record, revision);
     if (kv !== undefined) kvs.push(kv);
-    return true;
+    return kvs.length < limit;
   });
   return kvs;
 }
