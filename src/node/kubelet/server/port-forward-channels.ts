@@ -2,7 +2,7 @@
  * Port forwarding over a plain WebSocket, without SPDY, as the Python client uses it. The ports are in the query. The
  * first byte of each message is its channel: `2 × index` for a port's data, and `2 × index + 1` for its errors.
  */
-import { type ByteStream, errorMessage } from "#lib/base/index.ts";
+import { type ByteStream, type Clock, errorMessage, raceTimeout } from "#lib/base/index.ts";
 import type { WebSocketConnection } from "#lib/websocket/index.ts";
 import { sendOnChannel } from "./websocket-client.ts";
 
@@ -11,8 +11,12 @@ export const portChannelProtocols = ["v4.channel.k8s.io", "v4.base64.channel.k8s
 /** Limited because the channel number is one byte. */
 export const portChannelsMax = 128;
 
-/** Resolves when the client or all ports have closed their connections. */
+/** After the client has left, a pod has this long to read the rest of its input, and to close its connection. */
+const lingerMs = 30_000;
+
+/** Resolves when all ports have closed their connections, or `lingerMs` after the client has. */
 export async function servePortChannels(
+  clock: Clock,
   socket: WebSocketConnection,
   ports: readonly number[],
   dial: (port: number) => Promise<ByteStream>,
@@ -23,8 +27,9 @@ export async function servePortChannels(
     const channel = message[0] ?? 0;
     if (channel % 2 === 0 && message.length > 1) await connections[channel / 2]?.write(message.subarray(1));
   }
-  await Promise.all(connections.map((each) => each.close()));
-  await outputs;
+  for (const each of connections) void each.end();
+  await raceTimeout(clock, lingerMs, { result: outputs, late: undefined });
+  await Promise.all(connections.map((each) => each.abort()));
 }
 
 class PortConnection {
@@ -33,6 +38,7 @@ class PortConnection {
   readonly #channel: number;
   readonly #target: Promise<ByteStream | undefined>;
   #writer: WritableStreamDefaultWriter<Uint8Array> | undefined;
+  #reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
 
   constructor(
     socket: WebSocketConnection,
@@ -48,8 +54,10 @@ class PortConnection {
   async forwardOutput(): Promise<void> {
     const target = await this.#target;
     if (target === undefined) return;
+    const reader = (this.#reader = target.readable.getReader());
     try {
-      for await (const chunk of target.readable) await this.#send(this.#channel, chunk);
+      for (let next = await reader.read(); !next.done; next = await reader.read())
+        await this.#send(this.#channel, next.value);
     } catch {
       // The pod has reset the connection, or the client is gone.
     }
@@ -61,9 +69,15 @@ class PortConnection {
     await this.#writer?.write(bytes).catch(() => undefined);
   }
 
-  async close(): Promise<void> {
+  /** Never rejects. */
+  async end(): Promise<void> {
     await this.#target;
-    await this.#writer?.abort().catch(() => undefined);
+    await this.#writer?.close().catch(() => undefined);
+  }
+
+  async abort(): Promise<void> {
+    await this.#target;
+    void Promise.allSettled([this.#reader?.cancel(), this.#writer?.abort()]);
   }
 
   /**

@@ -43,7 +43,12 @@ export const portForwardSession = ({ world, transport, ports, dial }: PortForwar
     if (transport === "spdy") return servePortForward(world, stream, dial);
     const socket = createWebSocket(stream);
     if (protocol === tunnelProtocol) return servePortForward(world, tunnelOf(socket), dial);
-    return servePortChannels(protocol.includes("base64.") ? withBase64Channels(socket) : socket, ports, dial);
+    return servePortChannels(
+      world.clock,
+      protocol.includes("base64.") ? withBase64Channels(socket) : socket,
+      ports,
+      dial,
+    );
   },
 });
 
