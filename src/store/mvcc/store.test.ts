@@ -92,7 +92,7 @@ test("a key that is put and deleted in one revision emits both a put and a delet
   expect([state(store), state(store, 2), store.revision]).toEqual([[], ["a=old@2"], 3]);
 });
 
-test("a page at an earlier revision has the keys and the count that it had then", () => {
+test("a page at an earlier revision has the keys and the count that it had then", async () => {
   const key = fc.nat(60).map((number) => `k${number}`);
   const op = fc.oneof(
     key.map((key) => ({ type: "put", key, value: new Uint8Array(1) }) as const),
@@ -100,7 +100,7 @@ test("a page at an earlier revision has the keys and the count that it had then"
     key.map((key) => ({ type: "delete", key, rangeEnd: `${key}2` }) as const),
   );
   const ops = fc.array(op, { minLength: 1, maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(ops, { maxLength: 8 }), ops, key, fc.nat(5), (commands, last, from, limit) => {
       const store = new Store();
       for (let number = 0; number < 50; number++) store.apply(put(`k${number}`, ""));
@@ -111,7 +111,7 @@ test("a page at an earlier revision has the keys and the count that it had then"
       while (store.collectGarbage(100));
       expect(store.range({ ...request, revision })).toMatchObject(expected);
 
-      const success = [last[0], { type: "range", ...request, revision } as const];
+      const success = [last[0]!, { type: "range", ...request, revision } as const];
       const result = store.apply({ type: "txn", request: { compare: [], success, failure: [] } });
       expect(result).toMatchObject({ response: { responses: [{}, expected] } });
     }),
