@@ -148,6 +148,23 @@ describe("failure_action: rollback", () => {
     expect(await historyOf(project)).toEqual(history);
   });
 
+  test.each([
+    ["the migration", rollsBack, {}],
+    ["another service", {}, rollsBack],
+  ])("of %s does not end a running migration when the time is up", async (_, ofTask, ofWorker) => {
+    const file = (task: string, worker: string) => ({
+      migrate: { ...ofTask, image: task },
+      web: { depends_on: { migrate: { condition: "service_completed_successfully" } } },
+      worker: { ...ofWorker, restart: "always", image: worker },
+    });
+    const project = await deploy(file("instant", "app"));
+    await expect(project.up(file("slowest", "failing"), { waits: true, timeoutMs: 5000 })).rejects.toThrow(
+      /not ready after 5 s.*\nNothing was rolled back, because migrate has not finished/,
+    );
+    expect(await historyOf(project)).toEqual(["Succeeded", "Failed"]);
+    expect(await project.pods()).toContainEqual(expect.stringMatching(/^migrate-/));
+  });
+
   test("does nothing if a deployment without changes fails", async () => {
     const project = await deploy({ web: rollsBack });
     const refusal = () =>

@@ -65,6 +65,7 @@ export const composeTool: ReleaseTool = async (context) => {
         },
         monitor: () => starter!.monitor(),
         rollsBack: () => starter?.rollsBack ?? false,
+        unfinishedTasks: () => starter?.unfinishedTasks ?? [],
       };
     },
   };

@@ -5,6 +5,7 @@
  */
 import type { KubeObject, Manifest } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { isClaim } from "#features/releases/api/index.ts";
 import { anonymousClaimsOf } from "../api/convert/anonymous-volumes.ts";
 import { isAwaitedToComplete, type Workload } from "../api/convert/workload.ts";
@@ -13,7 +14,7 @@ import { composeServiceOf } from "../api/names.ts";
 import { type ConditionResult, evaluateWaitCondition, type WaitCondition } from "../api/run/conditions.ts";
 import type { DeclaredProject, UpOptions } from "../api/run/declare.ts";
 import { isInUse, isPublic } from "../api/run/objects.ts";
-import { type ProjectSnapshot, servicePodsOf, takeProjectSnapshot } from "../api/run/observer.ts";
+import { podContainerState, type ProjectSnapshot, servicePodsOf, takeProjectSnapshot } from "../api/run/observer.ts";
 import { restart, restartDependenciesOf, restartsWithDependency, startWorkload } from "../api/run/restart.ts";
 import { waitForService } from "../api/run/wait.ts";
 import { type ComposeOperation, hasExited, workloadsOf } from "../api/run/workloads.ts";
@@ -56,6 +57,17 @@ export class Starter {
 
   get rollsBack(): boolean {
     return [...this.#failed, ...this.#unverified.values()].some((name) => this.#rollsBackOnFailure(name));
+  }
+
+  /** Judges by the pods, because an earlier leader or release may have started a task that nothing waits for yet. */
+  get unfinishedTasks(): readonly string[] {
+    const { observer, before, conversion } = this.#of;
+    const snapshot = observer.latest ?? before;
+    const isUnfinished = (pod: Pod): boolean =>
+      !["exited", "restarting", "failed"].includes(podContainerState(snapshot, pod).type);
+    return [...conversion.services.keys()].filter(
+      (name) => isAwaitedToComplete(conversion.project, name) && servicePodsOf(snapshot, name).some(isUnfinished),
+    );
   }
 
   #rollsBackOnFailure(name: string): boolean {

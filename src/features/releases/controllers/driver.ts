@@ -30,6 +30,8 @@ export interface SourcePlan {
   monitor?(): Promise<void>;
   /** Reports whether the failure of `rollOut` or `monitor` calls for a rollback. */
   rollsBack?(): boolean;
+  /** Returns the names of the tasks, such as migrations, that a rollback would end part-way. */
+  unfinishedTasks?(): readonly string[];
 }
 
 export interface Rollout {

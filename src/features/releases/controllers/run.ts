@@ -27,7 +27,7 @@ import {
   type Risk,
   unacceptedRisksOf,
 } from "../api/index.ts";
-import { applyPlan, deleteUnusedObjects, planIntent } from "./apply.ts";
+import { applyPlan, deleteUnusedObjects, planIntent, type PlannedIntent } from "./apply.ts";
 import type { ReleaseDriver, ReleaseOptions, ReleaseTool } from "./driver.ts";
 import { readOrder } from "./order.ts";
 import { verdictOf } from "./patience.ts";
@@ -68,6 +68,15 @@ const queuedMsMax = 12 * 60 * 60_000;
 
 const isPassing = (error: unknown): boolean =>
   error instanceof ApiError && (error.code >= 500 || error.code === 429 || isReason(error, "Conflict"));
+
+function withRollbackDecision(outcome: Outcome, planned: PlannedIntent | undefined): Outcome {
+  if (outcome.phase !== "Failed" || !planned?.rollsBack?.()) return { ...outcome, rollsBack: false };
+  const tasks = planned.unfinishedTasks?.() ?? [];
+  if (tasks.length === 0) return { ...outcome, rollsBack: true };
+  const reason = `Nothing was rolled back, because ${tasks.join(", ")} has not finished, and a rollback would end it part-way.`;
+  const remedy = 'Once it has finished, deploy again, or run "agent compose rollback".';
+  return { ...outcome, rollsBack: false, message: `${outcome.message}\n${reason} ${remedy}` };
+}
 
 /** Does nothing if the request is gone. */
 export async function writeRequestStatus(
@@ -224,10 +233,10 @@ export class ReleaseRun {
     const isRecovery = intent !== order.intent;
     let release = resumed;
     let historyLimit: number | undefined;
-    let rollsBack: (() => boolean) | undefined;
+    let planned: PlannedIntent | undefined;
     try {
       const driver = await this.#open(order, signal);
-      const planned = await planIntent(driver, intent);
+      planned = await planIntent(driver, intent);
       const { plan } = planned;
       // The other risks compare with the state before the release, which is gone.
       const found = plan.risks.filter(({ type }) => !resumed || type === "author" || type === "host");
@@ -242,7 +251,6 @@ export class ReleaseRun {
       historyLimit = plan.draft.historyLimit;
       release ??= await beginRelease(this.#history, plan, author);
       this.#update({ release: this.#status.release ?? release?.number });
-      rollsBack = planned.rollsBack;
       const applying = applyPlan(driver, planned, {
         ...options,
         release,
@@ -267,13 +275,12 @@ export class ReleaseRun {
       ended.abort(error);
       stopped.throwIfAborted();
       if (isPassing(error)) throw error;
-      const outcome = this.#outcomeOf(error);
-      if (release === undefined) return outcome;
-      const isRolledBack = outcome.phase === "Failed" && rollsBack?.() === true;
-      if (isRolledBack) await this.#save({ rollsBack: true, message: outcome.message });
+      if (release === undefined) return this.#outcomeOf(error);
+      const outcome = withRollbackDecision(this.#outcomeOf(error), planned);
+      if (outcome.rollsBack) await this.#save({ rollsBack: true, message: outcome.message });
       else await markIfMixed(this.#history, release);
       await endRelease(this.#history, release, outcome, historyLimit);
-      return { ...outcome, rollsBack: isRolledBack };
+      return outcome;
     } finally {
       stopWatching();
     }

@@ -85,6 +85,8 @@ export const servicePodsOf = ({ pods }: Pick<ProjectSnapshot, "pods">, service: 
 const nodesAgeMsMax = 2000;
 
 export class ProjectObserver {
+  /** Undefined until the first poll. */
+  latest: ProjectSnapshot | undefined;
   readonly #handle: ProjectHandle;
   #next: Promise<ProjectSnapshot> | undefined;
   #sinceMs: number;
@@ -120,6 +122,7 @@ export class ProjectObserver {
     const snapshot = await takeProjectSnapshot(this.#handle, silentNodes);
     if (silentNodes === undefined) this.#withNodes = snapshot;
     this.#objectCount = snapshot.workloads.length + snapshot.pods.length + snapshot.services.length;
+    this.latest = snapshot;
     return snapshot;
   }
 }
