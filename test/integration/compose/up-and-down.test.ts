@@ -330,3 +330,15 @@ describe("up", () => {
     }
   });
 });
+
+test("the owner of a network keeps its pod, whichever profiles are active", async () => {
+  const file = { vpn: {}, dl: { network_mode: "service:vpn", profiles: ["dl"], volumes: ["/config"] } };
+  const project = await deploy(file);
+  const [[owner], claims] = [await project.pods(), await project.claims()];
+  for (const profile of ["", "dl", ""]) {
+    project.envFile = `COMPOSE_PROFILES=${profile}`;
+    await project.up(file);
+    expect(await project.pods()).toContain(owner!);
+    expect(await project.claims()).toEqual(claims);
+  }
+});

@@ -32,6 +32,10 @@ export class Diagnostics {
     return [...this.#warnings];
   }
 
+  get hasErrors(): boolean {
+    return this.#errors.size > 0;
+  }
+
   warn(path: YamlPath, text: string): void {
     this.#warnings.add(this.#describe(path, text));
   }
@@ -55,7 +59,7 @@ export class Diagnostics {
 
   /** Throws ComposeError if any errors were recorded. */
   check(): void {
-    if (this.#errors.size > 0) throw new ComposeError([...this.#errors].join("\n"));
+    if (this.hasErrors) throw new ComposeError([...this.#errors].join("\n"));
   }
 
   /** Returns a location such as `compose.yaml:12`. */

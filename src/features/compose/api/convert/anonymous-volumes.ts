@@ -39,22 +39,31 @@ export const isAnonymousClaim = (name: string, service: string, path: string): b
 
 /** Returns the claim that the service has at `path`, or the name for a new claim if it has none or `isRenewed`. */
 export function anonymousClaimNameAt(
-  { workloads, claims }: DeployedObjects,
+  deployed: DeployedObjects,
   { service, path, isRenewed }: { service: string; path: string; isRenewed: boolean },
 ): string {
-  const workload = workloads.find((each) => composeServiceOf(each) === service);
+  const workload = deployed.workloads.find((each) => composeServiceOf(each) === service);
   const inherited = workload && claimsByPath(workload).get(path);
   if (inherited !== undefined && !isRenewed) return inherited;
-  const taken = claims.filter(isTaken);
   for (let number = 1; ; number++) {
     const name = anonymousClaimName(service, path) + (number > 1 ? `-${number}` : "");
-    if (name !== inherited && !taken.some(({ metadata }) => metadata.name === name)) return name;
+    if (name !== inherited && !isTaken(deployed, name)) return name;
   }
 }
 
-/** An unbound claim was left by a failed `up`, and has no data. */
-const isTaken = ({ metadata, spec }: Manifest<PersistentVolumeClaim>): boolean =>
-  Boolean(spec?.volumeName || metadata.deletionTimestamp);
+/**
+ * An unbound claim was left by a failed `up`, and has no data. Nor has one that the owner of a network holds for another
+ * service, which has not mounted it yet.
+ */
+function isTaken({ workloads, removed = [], claims }: DeployedObjects, name: string): boolean {
+  const claim = claims.find(({ metadata }) => metadata.name === name);
+  if (claim?.metadata.deletionTimestamp) return true;
+  if (!claim?.spec?.volumeName) return false;
+  const holds = (workload: Workload): boolean =>
+    (serviceTemplateOf(workload).spec!.volumes ?? []).some((each) => each.persistentVolumeClaim?.claimName === name);
+  const mounts = (workload: Workload): boolean => [...claimsByPath(workload).values()].includes(name);
+  return !workloads.some(holds) || [...workloads, ...removed].some(mounts);
+}
 
 /**
  * Returns the paths whose anonymous claims were chosen for a state that has changed since. Such a claim is neither the
@@ -63,11 +72,11 @@ const isTaken = ({ metadata, spec }: Manifest<PersistentVolumeClaim>): boolean =
  * @param objects what the conversion has made for the workload
  */
 export function outdatedAnonymousPathsOf(
-  { workloads, claims }: DeployedObjects,
+  deployed: DeployedObjects,
   { workload, objects }: { readonly workload: Workload; readonly objects: readonly KubeObject[] },
   mayRenew: boolean,
 ): readonly string[] {
-  const live = workloads.find((each) => composeServiceOf(each) === composeServiceOf(workload));
+  const live = deployed.workloads.find((each) => composeServiceOf(each) === composeServiceOf(workload));
   return [...claimsByPath(workload)].flatMap(([path, name]) => {
     const isAnonymous = objects.some(
       ({ metadata }) =>
@@ -75,7 +84,7 @@ export function outdatedAnonymousPathsOf(
         metadata.annotations?.[composeAnnotations.anonymousVolumeOf] === composeServiceOf(workload),
     );
     const inherited = live && claimsByPath(live).get(path);
-    const isNew = !claims.some((each) => each.metadata.name === name && isTaken(each));
+    const isNew = !isTaken(deployed, name);
     return !isAnonymous || name === inherited || (isNew && (inherited === undefined || mayRenew)) ? [] : path;
   });
 }

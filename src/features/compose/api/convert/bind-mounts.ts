@@ -247,7 +247,8 @@ function hasFiles(files: ProjectFileSystem, directory: string): boolean {
 }
 
 /** The scheduler chooses the node of the main claim once. Services that are assigned to other nodes need their own. */
-function projectDirectoryClaimName({ project, paths, target, extension }: ServiceContext, source: string): string {
+function projectDirectoryClaimName(context: ServiceContext, source: string): string {
+  const { withAllProfiles: project, paths, target, extension } = context;
   const name = toDnsLabel(project.name) + projectDirectorySuffix;
   const assignments = Object.values(project.services).flatMap(({ volumes = [], "x-kubun": own }) => {
     const node = (own as ServiceExtension | null | undefined)?.node;

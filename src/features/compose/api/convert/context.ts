@@ -55,6 +55,8 @@ export const localNodeOf = ({ nodes }: TargetCluster): TargetNode | undefined =>
 
 export interface ConversionContext {
   readonly project: Project;
+  /** Has the disabled services too. What one service needs of another must be read here, or it changes with `--profile`. */
+  readonly withAllProfiles: Project;
   readonly directory: string;
   readonly paths: ProjectPaths;
   readonly environment: Environment;

@@ -405,6 +405,55 @@ describe("a shared network", () => {
   ])("is rejected: %#", (text, message) => expect(() => convertTestProject(text)).toThrow(message));
 });
 
+describe("a workload does not depend on the command", () => {
+  const user = { network_mode: "service:app" };
+  const awaits = { depends_on: { app: { condition: "service_completed_successfully" } } };
+  const convert = (app: object, extra: object, env = "", oneOff?: string) => {
+    const services = { extra: { image: "a", profiles: ["p"], ...extra }, app: { image: "a", ...app } };
+    const volumes = { data: {}, more: {}, outside: { external: true } };
+    return convertTestProject(JSON.stringify({ services, volumes }), { nodes, oneOff }, { ".env": env });
+  };
+
+  test.each<[string, object, object]>([
+    ["uses its network", {}, user],
+    ["uses its network and a volume", {}, { ...user, volumes: ["data:/d"] }],
+    ["uses its network and an anonymous volume", {}, { ...user, volumes: ["/d"] }],
+    ["always uses its network and an anonymous volume", {}, { ...user, volumes: ["/d"], profiles: [] }],
+    ["uses its network and an external volume", {}, { ...user, volumes: ["outside:/d"] }],
+    ["uses its network on one node", {}, { ...user, "x-kubun": { node: "m2" } }],
+    ["awaits its completion", {}, awaits],
+    ["shares a volume", { volumes: ["data:/d"] }, { volumes: ["data:/d", "more:/m"] }],
+    ["shares a volume on one node", { volumes: ["data:/d"] }, { volumes: ["data:/d"], "x-kubun": { node: "m2" } }],
+    ["lends it a volume", { volumes_from: ["extra"] }, { volumes: ["/d"], profiles: [] }],
+    ["links to it", {}, { links: ["app:other"] }],
+    [
+      "writes a directory on another node",
+      { volumes: ["./a:/a"], "x-kubun": { node: "m1" } },
+      { volumes: ["./b:/b"], "x-kubun": { node: "m2" } },
+    ],
+  ])("if another service %s", (_, app, extra) => {
+    const appOf = (env?: string, oneOff?: string) => convert(app, extra, env, oneOff).services.get("app");
+    expect(appOf("COMPOSE_PROFILES=p")).toEqual(appOf());
+    expect(appOf("COMPOSE_PROFILES=p", "extra")).toEqual(appOf());
+  });
+
+  test("and waits for no claim of a disabled service", () => {
+    const { get, keys } = convert({}, { ...user, volumes: ["data:/d", "outside:/o"] });
+    const { volumes } = get<Deployment>("Deployment/app").spec.template.spec!;
+    expect(volumes).toMatchObject([{ persistentVolumeClaim: { claimName: "data" } }]);
+    expect(keys).toContain("PersistentVolumeClaim/data");
+  });
+
+  test.each<[object, object]>([
+    [{ scale: 2 }, user],
+    [{}, { ...user, volumes: ["undeclared:/d"] }],
+    [{}, { ...user, volumes_from: ["extra"] }],
+    [{}, { network_mode: "service:extra" }],
+  ])("and ignores a disabled service that cannot run: %j %j", (app, extra) =>
+    expect(convert(app, extra).services).toEqual(convert(app, {}).services),
+  );
+});
+
 test.each([
   ["deploy: {resources: {reservations: {devices: [{driver: nvidia, count: 2, capabilities: [gpu]}]}}}", "2", 0],
   ["gpus: all", "1", 1],

@@ -1,6 +1,7 @@
 /** Converts a project into ordinary Kubernetes objects. Pure. */
 import { hostPathId, isSystemPath, type KubeObject, normalizeHostPath } from "#api/index.ts";
 import { kindNameKey } from "#features/releases/api/index.ts";
+import { isValidService } from "../load/checks.ts";
 import type { LoadedProject } from "../load/load-project.ts";
 import type { ProjectFileSystem, Project } from "../model.ts";
 import { composeServiceOf } from "../names.ts";
@@ -18,7 +19,7 @@ import { checkKeySupport } from "./keys.ts";
 import { portExposureOf, networkPoliciesOf } from "./network.ts";
 import { placementOf } from "./placement.ts";
 import { routingByService } from "./routes.ts";
-import { sharesNetwork, withDirectNetworkModes } from "./shared-network.ts";
+import { networkUsersOf, sharesNetwork, withDirectNetworkModes } from "./shared-network.ts";
 import { convertMounts } from "./storage.ts";
 import { needsRecreateStrategy, type Workload, workloadOf } from "./workload.ts";
 import type { ConvertedMount } from "./mounts.ts";
@@ -66,17 +67,19 @@ export function convertProject(
 ): ConvertedProject {
   const { directory, paths, environment, templates, disabled } = loaded;
   const project = withDirectNetworkModes(loaded.project);
+  const withAllProfiles = withDirectNetworkModes(withValidDisabledServices(loaded));
   const notes = new Diagnostics(loaded.locate, new Set(loaded.warnings));
   const isStored = (name: string) => isStoredIn(loaded, name) || Object.hasOwn(loaded.variableAuthors ?? {}, name);
   const context: ConversionContext = {
     project,
+    withAllProfiles,
     directory,
     paths,
     environment,
     templates,
     isStored,
     files,
-    target,
+    target: { ...target, oneOff: undefined },
     notes,
   };
   checkKeySupport(project, notes);
@@ -86,10 +89,23 @@ export function convertProject(
       [],
       disabled.length > 0 ? "no profile enables a service; pass --profile" : "the project has no service",
     );
-  const attachments = new Map(contexts.map((each) => [each.name, convertMounts(each)]));
+  const unreported = new Diagnostics(loaded.locate);
+  const disabledUsers = contexts
+    .flatMap(networkUsersOf)
+    .filter((name) => disabled.includes(name))
+    .map((name) => serviceContextOf({ ...context, project: withAllProfiles, notes: unreported }, name));
+  const all = [...contexts, ...disabledUsers];
+  // The other services are placed with the lasting volumes of a one-off container's service.
+  const attachments = new Map([
+    ...contexts.map(
+      (each) =>
+        [each.name, convertMounts(each.name === target.oneOff ? { ...each, notes: unreported } : each)] as const,
+    ),
+    ...disabledUsers.map((each) => [each.name, unreported.attempt([], () => convertMounts(each)) ?? []] as const),
+  ]);
   const routings = routingByService(contexts);
   const services = contexts.map((each): [string, ConvertedService] => {
-    const own = attachments.get(each.name)!;
+    const own = each.name === target.oneOff ? convertMounts({ ...each, target }) : attachments.get(each.name)!;
     const { objects: routes, urls, port: routedPort } = routings.get(each.name)!;
     const exposure = portExposureOf(each);
     // The virtual IP moves from the old pod to the new pod without losing a request only if a health check gates it.
@@ -97,7 +113,7 @@ export function convertProject(
     const isBalanced = exposure.isBalanced || routedPort !== undefined || handsOver;
     // In a shared network, the port may be another service's.
     const process = convertContainer(each, { routedPort: sharesNetwork(each) ? undefined : routedPort, isBalanced });
-    const placement = placementOf(each, contexts, attachments);
+    const placement = placementOf(each, all, attachments);
     const workload = workloadOf(each, { process, exposure, attachments: own, placement });
     const needed = [...own, ...placement.followedClaims];
     const objects = [
@@ -109,7 +125,7 @@ export function convertProject(
     const externals = needed.flatMap(({ external }) => external ?? []);
     return [each.name, { workload, objects, urls, externals, savedPaths: own.flatMap(savedPathOf) }];
   });
-  const mounts = [...attachments.values()].flat();
+  const mounts = contexts.flatMap(({ name }) => attachments.get(name)!);
   const conversion = {
     key: target.settings?.key,
     checkout: hostCheckoutOf(mounts),
@@ -132,6 +148,14 @@ export function convertProject(
   notes.check();
   const retarget = (changes: Partial<TargetCluster>) => convertProject(loaded, files, { ...target, ...changes });
   return { ...conversion, warnings: notes.warnings, images: target.images, retarget };
+}
+
+/** Loading checks only the enabled services, because a mistake in another must not stop a command. */
+function withValidDisabledServices({ project, withAllProfiles }: LoadedProject): Project {
+  const services = Object.entries({ ...withAllProfiles.services, ...project.services }).filter(
+    ([name]) => Object.hasOwn(project.services, name) || isValidService(withAllProfiles, name),
+  );
+  return { ...withAllProfiles, services: Object.fromEntries(services) };
 }
 
 function savedPathOf({ isBackedUp, node, source }: ConvertedMount): readonly string[] {

@@ -228,8 +228,8 @@ function namesOf({ project, service, name }: ServiceContext, networks: readonly 
 
 /** Includes the names that other services give this service in `links`. */
 export function serviceHostNamesOf(context: ServiceContext): readonly string[] {
-  const { project, service, name } = context;
-  const links = Object.values(project.services)
+  const { withAllProfiles, service, name } = context;
+  const links = Object.values(withAllProfiles.services)
     .flatMap((other) => other.links ?? [])
     .map((link) => link.split(":"));
   const linked = links.flatMap(([target, alias]) => (target === name && alias ? alias.toLowerCase() : []));

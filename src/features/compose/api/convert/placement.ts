@@ -1,4 +1,5 @@
 /** Decides which node a service must run on, and explains why. Pure. */
+import { isEnabledWith } from "../load/selection.ts";
 import type { YamlPath } from "../model.ts";
 import type { ServiceContext } from "./context.ts";
 import { networkOwnerOf, sharesNetwork } from "./shared-network.ts";
@@ -16,7 +17,12 @@ interface Pin {
   readonly remedy: string;
 }
 
-/** Services that are linked by claims or by a shared network, even indirectly, must run on the same node. */
+/**
+ * Services that are linked by claims or by a shared network, even indirectly, must run on the same node. A claim does not
+ * tie a service to one that may be disabled, such as a backup tool, which would move services away from their data.
+ *
+ * @param all includes the disabled users of networks
+ */
 export function placementOf(
   context: ServiceContext,
   all: readonly ServiceContext[],
@@ -25,29 +31,43 @@ export function placementOf(
   const claimsOf = ({ name }: ServiceContext) =>
     attachments.get(name)!.flatMap(({ source }) => source.persistentVolumeClaim?.claimName ?? []);
   const networkOf = ({ name, service }: ServiceContext) => networkOwnerOf(service) ?? name;
+  const isRequired = ({ service }: ServiceContext): boolean => isEnabledWith(context.service, service);
+  const names = Object.keys(context.withAllProfiles.services);
+  const ordered = all.toSorted((a, b) => names.indexOf(a.name) - names.indexOf(b.name));
   const group = new Set([context]);
   for (const member of group) {
-    for (const other of all)
-      if (networkOf(other) === networkOf(member) || claimsOf(other).some((claim) => claimsOf(member).includes(claim)))
+    for (const other of ordered)
+      if (
+        networkOf(other) === networkOf(member) ||
+        (isRequired(other) && claimsOf(other).some((claim) => claimsOf(member).includes(claim)))
+      )
         group.add(other);
   }
   const members = [...group];
   const pins = members.flatMap((member) => pinsOf(member, attachments.get(member.name)!));
-  const nodes = new Set(pins.map(({ node }) => node));
+  const nodes = new Set(
+    pins.flatMap(({ service, node }) => (Object.hasOwn(context.project.services, service) ? node : [])),
+  );
   if (nodes.size > 1)
     context.notes.reject(context.at(), `its volumes tie it to several nodes: ${[...nodes].join(", ")}`);
   // The scheduler already keeps the users of a single claim together.
   const needsAffinity =
     members.length > 1 &&
     (new Set(members.flatMap(claimsOf)).size > 1 || members.some(({ service }) => networkOwnerOf(service)));
-  const [pin] = pins;
+  // Profiles may be alternatives, on different nodes.
+  const pin = pins.find(({ node }) => nodes.size === 0 || nodes.has(node));
   return {
     node: pin?.node,
     reason: pin && explain(context, pin),
     companions: needsAffinity ? members.map(({ name }) => name).sort() : [],
     followedClaims: members
       .filter(({ service }) => networkOwnerOf(service) === context.name)
-      .flatMap(({ name }) => attachments.get(name)!.filter(({ source }) => source.persistentVolumeClaim)),
+      .flatMap((user) =>
+        // The external claim of a service that may be disabled need not exist. The owner creates the other claims.
+        attachments
+          .get(user.name)!
+          .filter(({ source, external }) => source.persistentVolumeClaim && (!external || isRequired(user))),
+      ),
   };
 }
 

@@ -9,8 +9,14 @@ import type { ServiceContext } from "./context.ts";
 export const networkOwnerOf = ({ network_mode: mode }: ComposeService): string | undefined =>
   mode?.startsWith("service:") ? mode.slice("service:".length) : undefined;
 
-export const networkUsersOf = ({ project, name }: Pick<ServiceContext, "project" | "name">): readonly string[] =>
-  Object.keys(project.services).filter((other) => networkOwnerOf(project.services[other]!) === name);
+/** Includes the disabled services, unless they could not join. */
+export function networkUsersOf(context: ServiceContext): readonly string[] {
+  const { services } = canShareNetwork(context) ? context.withAllProfiles : context.project;
+  return Object.keys(services).filter((other) => networkOwnerOf(services[other]!) === context.name);
+}
+
+const canShareNetwork = ({ service, extension }: ServiceContext): boolean =>
+  (service.scale ?? service.deploy?.replicas ?? 1) <= 1 && service.deploy?.mode !== "global" && !extension.schedule;
 
 /** Makes each `service:NAME` name the end of its chain, or the host. Loading has rejected cycles. */
 export function withDirectNetworkModes(project: Project): Project {
@@ -27,7 +33,7 @@ export function withDirectNetworkModes(project: Project): Project {
 
 /** Returns the pod's annotations, and rejects what cannot work in a shared network. */
 export function sharedNetworkAnnotationsOf(context: ServiceContext): StringMapping {
-  const { project, name, service, extension, notes, at } = context;
+  const { project, name, service, notes, at } = context;
   const networkNameOf = (owner: string) => `${projectLabel(project.name)}/${toDnsLabel(owner)}`;
   const owner = networkOwnerOf(service);
   if (owner !== undefined) {
@@ -40,7 +46,7 @@ export function sharedNetworkAnnotationsOf(context: ServiceContext): StringMappi
   }
   const [user] = networkUsersOf(context);
   if (user === undefined) return {};
-  if ((service.scale ?? service.deploy?.replicas ?? 1) > 1 || service.deploy?.mode === "global" || extension.schedule)
+  if (!canShareNetwork(context))
     notes.reject(at(), `${user} uses its network, so it must be one container that keeps running`);
   return { [sharedNetworkAnnotation]: networkNameOf(name) };
 }

@@ -135,9 +135,9 @@ export const isAwaitedToComplete = ({ services }: ServiceContext["project"], nam
 /**
  * A one-shot service is meant to exit. It becomes a Job, because a Deployment would rerun the service on another node.
  */
-function isOneShot({ project, name, service }: ServiceContext): boolean {
+function isOneShot({ withAllProfiles, name, service }: ServiceContext): boolean {
   return (
-    isAwaitedToComplete(project, name) ||
+    isAwaitedToComplete(withAllProfiles, name) ||
     hasSchedule(service) ||
     service.restart === "no" ||
     service.deploy?.restart_policy?.condition === "none"

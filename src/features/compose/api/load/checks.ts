@@ -1,6 +1,6 @@
 /** Project checks that the schema cannot express: references must resolve, and settings must not conflict. */
 import type { ComposeService, Project } from "../model.ts";
-import type { Diagnostics } from "../diagnostics.ts";
+import { Diagnostics } from "../diagnostics.ts";
 import { dependenciesOf, withDependencies } from "./selection.ts";
 
 /** `disabled` lists the services that no profile enables. */
@@ -29,6 +29,14 @@ export function checkProject(project: Project, disabled: readonly string[], note
         notes.reject([section, name], "specify exactly one source, such as file");
     }
   }
+}
+
+/** Reports whether a service and its dependencies would pass `checkProject` if they were enabled. */
+export function isValidService(project: Project, name: string): boolean {
+  const notes = new Diagnostics(() => undefined);
+  const services = Object.fromEntries(withDependencies(project, [name]).map((each) => [each, project.services[each]!]));
+  checkProject({ ...project, services }, [], notes);
+  return !notes.hasErrors;
 }
 
 type KeyError = readonly [key: string, text: string];

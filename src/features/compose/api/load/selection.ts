@@ -19,6 +19,12 @@ export function selectServices(project: Project, profiles: readonly string[], na
   return { project: { ...project, services }, disabled: all.filter((name) => !Object.hasOwn(services, name)) };
 }
 
+/** Reports whether every choice of profiles that enables `service` also enables `other`. */
+export const isEnabledWith = ({ profiles = [] }: ComposeService, { profiles: others = [] }: ComposeService): boolean =>
+  others.length === 0 ||
+  others.includes("") ||
+  (profiles.length > 0 && profiles.every((each) => others.includes(each)));
+
 /** Returns the services and their transitive dependencies. */
 export function withDependencies(project: Project, names: readonly string[]): readonly string[] {
   const found = new Set(names);

@@ -147,15 +147,17 @@ export async function declareProject(
 
 /** The client chooses anonymous claims before it asks, builds and waits for its turn. Pure. */
 function outdatedVolumesOf(
-  { present, history }: ApplicationState,
+  state: ApplicationState,
   { services }: DeclaredProject,
   applied: readonly KubeObject[],
   { renewsVolumes = false }: UpOptions,
 ): readonly string[] {
+  const { present, history } = state;
   // A resumed release was checked when it began, and may have bound its claims or deleted a Job since.
   if (history.at(-1)?.release.status === "Deploying") return [];
   const deployed = {
     workloads: present.filter(isWorkload) as Workload[],
+    removed: removedManifestsOf(state).filter(isWorkload) as Workload[],
     claims: present.filter(isClaim) as Manifest<PersistentVolumeClaim>[],
   };
   return [...services]
