@@ -123,6 +123,14 @@ describe("up", () => {
     expect(await project.objects()).toEqual(before.filter((key) => !key.includes("/db")));
   });
 
+  test("a rollback asks before it returns to an earlier anonymous volume, unless it is automatic", async () => {
+    const project = await deploy({ db });
+    await project.up({ db }, { recreated: ["db"], renewsVolumes: true });
+    const risksOf = async (isAutomatic) => (await project.planRollback({ number: 1, isAutomatic })).risks;
+    expect(await risksOf(false)).toMatchObject([{ type: "replace", name: "db" }]);
+    expect(await risksOf(true)).toEqual([]);
+  });
+
   test("renews anonymous volumes only on request and for replaced containers, and keeps the old volumes", async () => {
     const project = await deploy({ db, web });
     await project.up({ db, web }, { recreated: ["db"] });

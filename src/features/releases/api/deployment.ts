@@ -67,7 +67,7 @@ export interface Declaration
   extends
     ReleaseSource,
     Pick<Release, "rollbackTo" | "keptVariables" | "mixed" | "orphans" | "inputs">,
-    Pick<VolumeComparison, "sourcePaths"> {
+    Pick<VolumeComparison, "sourcePaths" | "keepsAnonymous"> {
   /** Whether the deployment leaves some of the application's workloads alone, and so proves nothing about them. */
   readonly isPartial?: boolean | undefined;
   readonly historyLimit?: number | undefined;

@@ -79,6 +79,7 @@ export async function planRollback(
     sourcePaths: manifests
       .flatMap(persistentMountsOf)
       .flatMap(({ location, claimName }) => (claimName ? [] : location)),
+    keepsAnonymous: !isAutomatic,
     keptVariables: keepsVariables || undefined,
   });
 

@@ -20,6 +20,8 @@ export interface VolumeComparison {
   readonly orphans?: readonly string[] | undefined;
   /** Read-only host paths that hold source code, and so may come from any checkout. */
   readonly sourcePaths?: readonly string[] | undefined;
+  /** Whether another anonymous volume is a risk too. A rollback brings back an old one, not an empty one. */
+  readonly keepsAnonymous?: boolean | undefined;
 }
 
 type Use = ReturnType<typeof persistentMountsOf>[number] & {
@@ -135,7 +137,7 @@ function lossFinderOf(next: readonly Use[], comparison: VolumeComparison): (use:
     }
 
     const isSame = (stays ? [successor] : heirs).some((each) => each.location === location);
-    const isRenewed = stays && isAnonymous(use) && isAnonymous(successor);
+    const isRenewed = !comparison.keepsAnonymous && stays && isAnonymous(use) && isAnonymous(successor);
     if (isSame || isRenewed || (readOnly && sourcePaths.includes(successor.location))) return [];
     return [{ type: "replace", name: successor.name, items: [mountPath, location, successor.location] }];
   };

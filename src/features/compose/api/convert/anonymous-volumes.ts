@@ -45,9 +45,12 @@ export function anonymousClaimNameAt(
   const workload = deployed.workloads.find((each) => composeServiceOf(each) === service);
   const inherited = workload && claimsByPath(workload).get(path);
   if (inherited !== undefined && !isRenewed) return inherited;
+  const nameOf = (number: number): string => anonymousClaimName(service, path) + (number > 1 ? `-${number}` : "");
+  const exists = (name: string): boolean => deployed.claims.some(({ metadata }) => metadata.name === name);
   for (let number = 1; ; number++) {
-    const name = anonymousClaimName(service, path) + (number > 1 ? `-${number}` : "");
-    if (name !== inherited && !isTaken(deployed, name)) return name;
+    const name = nameOf(number);
+    const isSuperseded = exists(name) && exists(nameOf(number + 1));
+    if (name !== inherited && !isSuperseded && !isTaken(deployed, name)) return name;
   }
 }
 
