@@ -105,7 +105,7 @@ describe.skipIf(cannotRun(skipReason)).each(releasedCommits.filter(({ format }) 
         // The former binary must find either its own files, or a format that it refuses.
         const { format } = JSON.parse(fs.readFileSync(join(root, "node.json"), "utf8"));
         if (format === old.format)
-          expect(Object.fromEntries(hashesExcept(root, /^conversion(\.new)?\/|\/lock$/))).toEqual(unconverted);
+          expect(Object.fromEntries(hashesExcept(root, /^kubun-conversion(\.new)?\/|\/lock$/))).toEqual(unconverted);
         outcomes.add(format);
         if (needsConversion(dataPaths(root))) await convert(root);
         expect([step, await convertedContentsOf(root)]).toEqual([step, expected]);
