@@ -63,11 +63,9 @@ export async function restoreObjects(
       const read = () => client.get(resource, { name: wanted.metadata.name!, namespace: wanted.metadata.namespace });
       // Read first, because a quota or a webhook may deny the creation of an object that already exists.
       const existing = await undefinedIfNotFound(read());
-      const isCreated =
-        existing === undefined &&
-        (await ignoreAlreadyExists(client.create(resource, markedBy(marker, wanted)))) !== undefined;
-      const object = existing ?? (await read());
-      const isNew = isCreated || object.metadata.annotations?.[restoredByAnnotation] === marker;
+      const made = existing ? undefined : await ignoreAlreadyExists(client.create(resource, markedBy(marker, wanted)));
+      const object = existing ?? made ?? (await read());
+      const isNew = made !== undefined || object.metadata.annotations?.[restoredByAnnotation] === marker;
       uids.set(saved.metadata.uid!, object.metadata.uid!);
       if (isNew) created.push(each);
       if (isNew && warning) warnings.push(warning);
