@@ -126,7 +126,7 @@ describe("up", () => {
   test("a rollback asks before it returns to an earlier anonymous volume, unless it is automatic", async () => {
     const project = await deploy({ db });
     await project.up({ db }, { recreated: ["db"], renewsVolumes: true });
-    const risksOf = async (isAutomatic) => (await project.planRollback({ number: 1, isAutomatic })).risks;
+    const risksOf = async (isAutomatic: boolean) => (await project.planRollback({ number: 1, isAutomatic })).risks;
     expect(await risksOf(false)).toMatchObject([{ type: "replace", name: "db" }]);
     expect(await risksOf(true)).toEqual([]);
   });

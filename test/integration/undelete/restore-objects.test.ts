@@ -8,7 +8,7 @@ test("an object that a controller deletes at once, as it does a revoked user's b
     ...site.client,
     async create(resource, object) {
       const created = await site.client.create(resource, object);
-      await site.client.delete(resource, created.metadata);
+      await site.client.delete(resource, { namespace: "default", name: "a" });
       return created;
     },
   } as typeof site.client;

@@ -38,7 +38,7 @@ class PortConnection {
   readonly #channel: number;
   readonly #target: Promise<ByteStream | undefined>;
   #writer: WritableStreamDefaultWriter<Uint8Array> | undefined;
-  #reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
+  #reader: { cancel(): Promise<void> } | undefined;
 
   constructor(
     socket: WebSocketConnection,
