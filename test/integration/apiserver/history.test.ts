@@ -213,7 +213,7 @@ test("a server that was down shows nobody what was deleted before they got acces
   const [versions, page] = await Promise.all(
     [`${secrets}/db?history=true`, inGap].map((each) => server.call("GET", each, undefined, bob)),
   );
-  expect([versions!.text.includes("former"), page!.text.includes("former"), page!.code]).toEqual([false, false, 410]);
+  expect([versions!.code, page!.text.includes("former"), page!.code]).toEqual([404, false, 410]);
 });
 
 describe("a password that was removed", () => {

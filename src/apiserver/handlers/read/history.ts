@@ -3,7 +3,13 @@
  * permission to read the current object, and reaches back only as far as that permission does.
  */
 import { badRequest, formatMicroTime, notFound, serviceUnavailable } from "#api/index.ts";
-import { type History, HistoryError, type PointInTime, type TimestampedRevision } from "#store/mvcc/index.ts";
+import {
+  type History,
+  HistoryError,
+  type HistoryVersion,
+  type PointInTime,
+  type TimestampedRevision,
+} from "#store/mvcc/index.ts";
 import { everything } from "../../admission/plugins/namespace-grants.ts";
 import { accessRevisionOf } from "../../authz/history-access.ts";
 import { queryParametersOf } from "../../context.ts";
@@ -131,8 +137,11 @@ async function visibleHistory(request: ResourceRequest): Promise<History> {
         ? history.range(ask)
         : { kvs: [], count: 0, more: false, revision: ask.revision ?? 0 },
     async versions(ask) {
-      const all = await history.versions(ask);
-      return all.filter(({ revision, value, lastKnownRevision }) => (value ? lastKnownRevision : revision) >= first);
+      const all = await history.versions({ ...ask, limit: ask.limit + 1 });
+      // A deletion reveals the object's name, so it is visible only with the version that it ended.
+      const isVisible = (version?: HistoryVersion) =>
+        version?.value !== undefined && version.lastKnownRevision >= first;
+      return all.slice(0, ask.limit).filter((each, index) => isVisible(each.value ? each : all[index + 1]));
     },
   };
 }
