@@ -1262,3 +1262,15 @@ test.each([
   const codes = find({ ...conflict, ...more }).map(({ code }) => code);
   expect(codes.filter((code) => code.startsWith("Volume"))).toEqual(["VolumeConflict"]);
 });
+
+test.each([
+  ["VolumeNodeLost", [], { nodes: [] }],
+  ["VolumeMissing", [], {}],
+  ["VolumeDamaged", [{ kind: "localVolumes", name: "replicated.pvc-1", damage: "rows" }], {}],
+])("%s names a former standby, which may have the only copy", (code, directories, more) => {
+  const state = disks(directories, {
+    ...replicated({ phase: "Seeding", standby: "m3", formerStandby: "m2" }),
+    ...more,
+  });
+  expect(find(state).find((each) => each.code === code)?.detail).toContain("former standby m2 may have a copy");
+});

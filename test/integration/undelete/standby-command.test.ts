@@ -61,3 +61,26 @@ test("it names and takes the newest copy, even if a former standby has that", as
   expect(newer).not.toBe(older);
   expect([JSON.parse(output).node, ...(await site.volumes()).map(localVolumeNodeOf)]).toEqual([newer, newer]);
 });
+
+test("it says that it has not compared the copy of a former standby that is down", async () => {
+  await using site = await startSite({ workers: 3 });
+  const { cluster, client } = site;
+  await site.fill("shop", claimOf("db", "replicated"), "old");
+  await cluster.clock.advance("1m");
+  const { metadata, spec, status } = (await client.list(volumeReplications, {})).items[0]!;
+  const key = { name: metadata.name };
+  const former = ["m2", "m3", "m4"].find((each) => each !== spec.nodeName && each !== status!.standby)!;
+  await site.must(`label node ${spec.nodeName} kubun.dev/keep-pods=true`);
+  for (const each of [former, spec.nodeName]) cluster.node(each).kill();
+  await site.until(async () => (await client.get(volumeReplications, key)).status!.phase === "Waiting");
+  await client.patch(
+    volumeReplications,
+    key,
+    { status: { formerStandby: former } },
+    { type: "merge", subresource: "status" },
+  );
+
+  expect(await site.must("volume restore db -n shop --standby --force --dry-run")).toContain(
+    `The former standby ${former} may have a newer copy, which cannot be read now.`,
+  );
+});

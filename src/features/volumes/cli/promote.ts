@@ -101,7 +101,10 @@ export async function planPromotion(io: Io, argument: string, options: Promotion
       .filter((other) => (other.volumeCopyOf(each.directory)?.copyTime ?? "") > each.copyTime)
       .map((other) => `${other.standby} has a newer copy of ${each.claim}, but not of all the volumes of its pod.\n`),
   ]);
-  const text = `The pods of ${claims.join(", ")} will restart on ${standby}, without what they wrote after ${copyTime}. The files on ${nodeName} will be kept.\n${notes.join("")}${alternative}`;
+  const unread = formerNames
+    .filter((each) => !sources.some(({ standby: read }) => read === each))
+    .map((each) => `The former standby ${each} may have a newer copy, which cannot be read now.\n`);
+  const text = `The pods of ${claims.join(", ")} will restart on ${standby}, without what they wrote after ${copyTime}. The files on ${nodeName} will be kept.\n${[...notes, ...unread].join("")}${alternative}`;
   return {
     interaction: "confirm",
     describe: () => ({ text, data }),

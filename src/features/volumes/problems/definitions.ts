@@ -43,7 +43,7 @@ export const volumeProblemDefinitions = {
   VolumeNodeLost: {
     severity: "critical",
     dependsOn: nodeDownCodes,
-    what: "The volume is on node {node}, which is not ready or was deleted. The cluster has no other copy of it.",
+    what: "The volume is on node {node}, which is not ready or was deleted. No other copy of it is available.",
     remedy:
       'Bring the node back, or rejoin it with its data directory. If its disk is permanently lost, accept an empty volume elsewhere: "agent volume restore {claim} --empty --node NODE".',
   },
@@ -66,7 +66,7 @@ export const volumeProblemDefinitions = {
   },
   VolumeDamaged: {
     severity: "critical",
-    what: "Files of the volume on node {node} are damaged, and cannot be read. The cluster has no other copy of them.",
+    what: "Files of the volume on node {node} are damaged, and cannot be read. No other copy of them is available.",
     remedy: "Delete or replace the files in the message. Then check the disk of {node}.",
   },
   VolumeRewound: {

@@ -32,7 +32,7 @@ export const volumeProblemsKorean: Readonly<Record<keyof typeof volumeProblemDef
       '파일을 복원하세요. 디스크를 다시 연결하거나, {node}의 데이터 디렉터리 아래 kubelet/volumes/{directory}에 사본을 넣으면 됩니다. 빈 볼륨으로 시작하려면 "agent volume restore {claim} --empty"를 실행하세요.',
   },
   VolumeNodeLost: {
-    what: "볼륨이 있는 {node} 노드가 준비되지 않았거나 삭제되었습니다. 클러스터에 다른 사본은 없습니다.",
+    what: "볼륨이 있는 {node} 노드가 준비되지 않았거나 삭제되었습니다. 사용할 수 있는 다른 사본이 없습니다.",
     remedy:
       '노드를 되살리거나, 기존 데이터 디렉터리로 다시 조인시키세요. 디스크를 완전히 잃었다면 "agent volume restore {claim} --empty --node NODE"로 다른 노드에서 빈 볼륨으로 시작하세요.',
   },
@@ -52,7 +52,7 @@ export const volumeProblemsKorean: Readonly<Record<keyof typeof volumeProblemDef
       '"{restore}" 명령으로 다른 사본으로 돌아가세요. 현재 파일은 보관됩니다. 그런 다음 {node}의 디스크를 점검하세요.',
   },
   VolumeDamaged: {
-    what: "{node} 노드에 있는 볼륨의 파일이 손상되어 읽을 수 없습니다. 클러스터에 다른 사본은 없습니다.",
+    what: "{node} 노드에 있는 볼륨의 파일이 손상되어 읽을 수 없습니다. 사용할 수 있는 다른 사본이 없습니다.",
     remedy: "메시지에 나온 파일을 삭제하거나 교체하세요. 그런 다음 {node}의 디스크를 점검하세요.",
   },
   VolumeRewound: {

@@ -23,7 +23,7 @@ import {
 } from "#api/problems/index.ts";
 import { partialRestoreCommandIn } from "#features/backup/api/index.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
-import { hasStandbyCopy } from "#features/replication/api/volume-replication.ts";
+import { formerStandbysOf, hasStandbyCopy } from "#features/replication/api/volume-replication.ts";
 import type { VolumeFinding } from "./definitions.ts";
 import {
   directoryIdOf,
@@ -50,7 +50,7 @@ export function* localVolumeProblems(state: VolumeState, context: RuleContext): 
     if (each.state === "NodeLost" && hasFailedStore(state, node)) continue;
     const object = claimOf(each);
     const claim = claimArgumentOf(object);
-    const common = { object, node, command };
+    const common = { object, node, command, detail: formerStandbyNoteOf(each) };
     if (each.state === "Conflict") {
       const { current, former } = volumeRecordOf(volume);
       const { location: directory = "", dataTime: time = "" } = former.findLast(({ cause }) => cause === "found") ?? {};
@@ -122,6 +122,12 @@ export function* localVolumeProblems(state: VolumeState, context: RuleContext): 
   }
 }
 
+/** The status describes only the standby's copy. The controller returns to a former standby once that responds. */
+function formerStandbyNoteOf({ replication }: InspectedVolume): string | undefined {
+  const names = replication && !hasStandbyCopy(replication) && formerStandbysOf(replication.status).join(" or ");
+  return names ? `The former standby ${names} may have a copy; start it first.` : undefined;
+}
+
 /** A failover has its own problem. */
 function* stalledSwitches(
   volumes: readonly InspectedVolume[],
@@ -145,8 +151,9 @@ function* damagedVolumes(
 ): Iterable<VolumeFinding> {
   const intact = new Set(unknown.filter(({ isNeeded }) => isNeeded).map(directoryIdOf));
   for (const each of volumes.filter(({ volume, state }) => volume.status?.phase === "Bound" && state === "Present")) {
-    const { volume, nodeName: node, replication, backupTime, damage: detail } = each;
-    if (detail === undefined) continue;
+    const { volume, nodeName: node, replication, backupTime, damage } = each;
+    if (damage === undefined) continue;
+    const detail = `${formerStandbyNoteOf(each) ?? ""} ${damage}`.trim();
     const object = claimOf(each);
     const former = volumeRecordOf(volume).former.findLast(({ location }) => intact.has(location));
     const isFormerNewer = former !== undefined && (former.dataTime ?? "") >= (backupTime ?? "");
