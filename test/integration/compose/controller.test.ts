@@ -12,6 +12,7 @@ import {
   orderOfLabel,
   readApplicationState,
   releaseRequests,
+  type SubmitOptions,
   submitRelease,
 } from "#features/releases/api/index.ts";
 import { applyPlan } from "#features/releases/controllers/apply.ts";
@@ -43,12 +44,16 @@ const problemsOf = async (project: Project) =>
   ).filter(({ code }) => code === "RollbackStopped");
 
 /** The client is killed as soon as it has submitted its request. */
-async function submitAndDie(project: Project, services: Record<string, object>, { waits = true } = {}): Promise<void> {
+async function submitAndDie(
+  project: Project,
+  services: Record<string, object>,
+  more: SubmitOptions = {},
+): Promise<void> {
   const [handle, conversion, options] = await project.prepare(services);
   const onSubmit = () => {
     throw new Error("killed");
   };
-  await expect(up(handle, conversion, options, { onSubmit, waits })).rejects.toThrow("killed");
+  await expect(up(handle, conversion, options, { onSubmit, ...more })).rejects.toThrow("killed");
 }
 
 const untilStep = (project: Project, step: string) =>
@@ -178,6 +183,25 @@ describe("a new leader", () => {
     await restartLeader();
     await project.settle();
     expect(await statusesOf(project)).toEqual(["Succeeded", "Failed", "Succeeded"]);
+  });
+
+  test.each([
+    ["accepts a healthy service", "app", ["Succeeded", "Succeeded"]],
+    ["rolls back a failing service", "failing", ["Succeeded", "Failed", "Succeeded"]],
+  ] as const)("%s, although the timeout passed while it was planning", async (_, image, statuses) => {
+    const web = { restart: "always", deploy: { update_config: { failure_action: "rollback" } } };
+    const project = await deploy({ web });
+    await submitAndDie(project, { web: { ...web, image, ...version("two") } }, { timeoutMs: 4000 });
+    await cluster.waitFor(async () => (await project.pods()).length === 2);
+    const planning = Promise.withResolvers<false>();
+    let isPlanning = false;
+    project.intercept = (line) => line.endsWith("/ingresses") && (isPlanning = true) && planning.promise;
+    await restartLeader();
+    await cluster.waitFor(() => isPlanning);
+    await cluster.clock.advance("5s");
+    planning.resolve(false);
+    await project.settle();
+    expect(await statusesOf(project)).toEqual([...statuses]);
   });
 });
 

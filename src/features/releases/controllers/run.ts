@@ -64,6 +64,8 @@ class UnconfirmedError extends ReleaseError {
 const stepsMax = 1500;
 const stepCharactersMax = 100_000;
 const retriesMax = 6;
+/** After a timeout has passed, a resumed release still gets this long to find out which services are ready. */
+const resumeGraceMs = 20_000;
 const queuedMsMax = 12 * 60 * 60_000;
 
 const isPassing = (error: unknown): boolean =>
@@ -229,7 +231,8 @@ export class ReleaseRun {
     const ended = new AbortController();
     const signal = AbortSignal.any([stopped, this.#canceled.signal, ended.signal]);
     this.#progressMs = world.clock.monotonicMs();
-    const stopWatching = repeat(world.clock, 500, () => this.#watch(order, ended));
+    const graceEndMs = world.clock.monotonicMs() + (isResumed ? resumeGraceMs : 0);
+    const stopWatching = repeat(world.clock, 500, () => this.#watch(order, ended, graceEndMs));
     const isRecovery = intent !== order.intent;
     let release = resumed;
     let historyLimit: number | undefined;
@@ -306,14 +309,14 @@ export class ReleaseRun {
     return driver;
   }
 
-  async #watch({ waits, timeoutMs, name }: Order, ended: AbortController): Promise<void> {
+  async #watch({ waits, timeoutMs, name }: Order, ended: AbortController, graceEndMs: number): Promise<void> {
     const { clock } = this.#context.world;
     const idleMs = clock.monotonicMs() - this.#progressMs;
     const isDetached = !waits && this.#status.hasStarted === true;
     const verdict = verdictOf({ idleMs, isDetached, isTaskRunning: this.#tasks > 0, successors: this.successors });
     const runningMs = clock.now() - parseTime(this.#status.startTime)!;
     if (verdict === "superseded") this.cancel("it made no progress, and a newer release was waiting");
-    if (verdict === "stuck" || runningMs > (timeoutMs ?? Infinity))
+    if (verdict === "stuck" || (runningMs > (timeoutMs ?? Infinity) && clock.monotonicMs() >= graceEndMs))
       ended.abort(
         new ReleaseError(
           `${name} is not ready after ${Math.floor(Math.min(runningMs, timeoutMs ?? Infinity) / 1000)} s; "agent status" shows why`,
