@@ -437,6 +437,33 @@ describe("a workload does not depend on the command", () => {
     expect(appOf("COMPOSE_PROFILES=p", "extra")).toEqual(appOf());
   });
 
+  test("and neither does a network's policy", () => {
+    const services = { app: { image: "a" }, extra: { image: "a", profiles: ["p"], networks: ["default", "back"] } };
+    const text = JSON.stringify({ services, networks: { back: { internal: true } } });
+    const policyOf = (env: string) =>
+      convertTestProject(text, {}, { ".env": env }).get("NetworkPolicy/network-default");
+    expect(policyOf("")).toEqual(policyOf("COMPOSE_PROFILES=p"));
+    expect(policyOf("")).toMatchObject({ spec: { egress: [{}] } });
+  });
+
+  test("and labels count while their service is deployed, as Traefik's do while it runs", () => {
+    const router = { "traefik.http.routers.a.rule": "Host(`a.example`)", "traefik.http.routers.a.middlewares": "sso" };
+    const extra = { labels: { "traefik.http.middlewares.sso.forwardauth.address": "http://extra:9091/" } };
+    const { services } = convert({ labels: router }, extra, "COMPOSE_PROFILES=p");
+    const deployed = { workloads: [services.get("extra")!.workload], claims: [] };
+    const disabled = convert({ labels: router }, extra);
+    expect(disabled.services.get("app")!.urls).toEqual([]);
+    expect(disabled.retarget({ deployed }).services.get("app")).toEqual(services.get("app"));
+  });
+
+  test("and an enabled service takes over the host of a disabled one", () => {
+    const routed = (name: string) => ({ labels: { [`traefik.http.routers.${name}.rule`]: "Host(`a.example`)" } });
+    const { services } = convert({}, routed("old"), "COMPOSE_PROFILES=p");
+    const deployed = { workloads: [services.get("extra")!.workload], claims: [] };
+    const { urls } = convert(routed("new"), routed("old")).retarget({ deployed }).services.get("app")!;
+    expect(urls).toEqual(["https://a.example/"]);
+  });
+
   test("and waits for no claim of a disabled service", () => {
     const { get, keys } = convert({}, { ...user, volumes: ["data:/d", "outside:/o"] });
     const { volumes } = get<Deployment>("Deployment/app").spec.template.spec!;

@@ -90,10 +90,11 @@ export function convertProject(
       disabled.length > 0 ? "no profile enables a service; pass --profile" : "the project has no service",
     );
   const unreported = new Diagnostics(loaded.locate);
-  const disabledUsers = contexts
-    .flatMap(networkUsersOf)
-    .filter((name) => disabled.includes(name))
-    .map((name) => serviceContextOf({ ...context, project: withAllProfiles, notes: unreported }, name));
+  const disabledAmong = (names: readonly string[]): readonly ServiceContext[] =>
+    disabled
+      .filter((name) => names.includes(name) && Object.hasOwn(withAllProfiles.services, name))
+      .map((name) => serviceContextOf({ ...context, project: withAllProfiles, notes: unreported }, name));
+  const disabledUsers = disabledAmong(contexts.flatMap(networkUsersOf));
   const all = [...contexts, ...disabledUsers];
   // The other services are placed with the lasting volumes of a one-off container's service.
   const attachments = new Map([
@@ -103,7 +104,10 @@ export function convertProject(
     ),
     ...disabledUsers.map((each) => [each.name, unreported.attempt([], () => convertMounts(each)) ?? []] as const),
   ]);
-  const routings = routingByService(contexts);
+  const routings = routingByService(
+    contexts,
+    disabledAmong(target.deployed?.workloads.flatMap((each) => composeServiceOf(each) ?? []) ?? []),
+  );
   const services = contexts.map((each): [string, ConvertedService] => {
     const own = each.name === target.oneOff ? convertMounts({ ...each, target }) : attachments.get(each.name)!;
     const { objects: routes, urls, port: routedPort } = routings.get(each.name)!;

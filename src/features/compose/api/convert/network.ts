@@ -270,9 +270,9 @@ export const networkLabelsOf = ({ project, service }: ServiceContext): Readonly<
 
 /** NetworkPolicies are additive, like Compose networks: a pod is reachable from every network that it is in. */
 export function networkPoliciesOf(context: ConversionContext): readonly Manifest<NetworkPolicy>[] {
-  const { project, notes, target } = context;
+  const { project, withAllProfiles, notes, target } = context;
   const networks = usedNetworksOf(project);
-  const limitsEgress = [...networks.values()].some(({ internal }) => internal);
+  const limitsEgress = [...usedNetworksOf(withAllProfiles).values()].some(({ internal }) => internal);
   return Array.from(networks, ([key, network]) => {
     if (!["bridge", "overlay", undefined].includes(network.driver)) {
       notes.reject(

@@ -51,7 +51,7 @@ const guardsOf = ({ users, forwardAuth, protections = {} }: LabelRoute) =>
   [users, forwardAuth, protections[loginAnnotation], protections[allowListAnnotation]].map((each) => each ?? null);
 
 function warnOfBypasses(
-  { project, name, notes }: ServiceContext,
+  { withAllProfiles: project, name, notes }: ServiceContext,
   guarded: readonly LabelRoute[],
   all: readonly LabelRoute[],
 ): void {

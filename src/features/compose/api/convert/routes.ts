@@ -25,8 +25,16 @@ export interface ServiceRouting {
   readonly port: number | undefined;
 }
 
-/** Returns the routing for each service, by name. */
-export function routingByService(contexts: readonly ServiceContext[]): ReadonlyMap<string, ServiceRouting> {
+/**
+ * Returns the routing for each service, by name.
+ *
+ * @param remaining the disabled services that are still deployed. Others may use their middlewares, or authenticate for them.
+ */
+export function routingByService(
+  enabled: readonly ServiceContext[],
+  remaining: readonly ServiceContext[],
+): ReadonlyMap<string, ServiceRouting> {
+  const contexts = [...enabled, ...remaining];
   const byName = new Map(contexts.map((context) => [context.name, context]));
   const warn = ({ service, label }: RouteOrigin, text: string) => {
     const { notes, at } = byName.get(service)!;
@@ -49,7 +57,10 @@ export function routingByService(contexts: readonly ServiceContext[]): ReadonlyM
   const all = [...ofLabels.filter((each) => "reason" in each), ...routes];
   const unsupported = all.filter((each) => "reason" in each);
   const { paths, withheld } = routeTableOf(
-    all.filter((each) => "backend" in each),
+    withoutReplaced(
+      all.filter((each) => "backend" in each),
+      remaining,
+    ),
     unsupported,
   );
   for (const each of unsupported.filter(({ others }) => !others?.onlyRedirects)) {
@@ -67,6 +78,14 @@ export function routingByService(contexts: readonly ServiceContext[]): ReadonlyM
   return new Map(
     contexts.map((context) => [context.name, routingOf(context, byService.get(context.name) ?? [], authBackends)]),
   );
+}
+
+/** Two profiles may be alternatives for one path. The enabled service gets it. */
+function withoutReplaced(routes: readonly LabelRoute[], remaining: readonly ServiceContext[]): readonly LabelRoute[] {
+  const disabled = new Set(remaining.map(({ name }) => name));
+  const keyOf = ({ host, path }: LabelRoute): string => host + path;
+  const taken = new Set(routes.filter(({ backend }) => !disabled.has(backend.service)).map(keyOf));
+  return routes.filter((each) => !disabled.has(each.backend.service) || !taken.has(keyOf(each)));
 }
 
 function labeledServiceOf(context: ServiceContext): LabeledService {
