@@ -1,4 +1,5 @@
 /** The identities that a server's components use to call its API server. */
+import { serviceAccountUsername } from "./service-account-users.ts";
 
 interface ComponentUser {
   readonly username: string;
@@ -29,5 +30,5 @@ export function nodeUser(nodeName: string): ComponentUser {
  */
 export function controllerUser(name: string): ComponentUser {
   if (name === informerIdentity) return controllerManagerUser;
-  return { username: `system:serviceaccount:kube-system:${name}`, groups: ["system:authenticated"] };
+  return { username: serviceAccountUsername("kube-system", name), groups: ["system:authenticated"] };
 }

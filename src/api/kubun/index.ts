@@ -18,5 +18,6 @@ export * from "./pod-paths.ts";
 export * from "./ports.ts";
 export * from "./published-ports.ts";
 export * from "./server-paths.ts";
+export * from "./service-account-users.ts";
 export * from "./sites.ts";
 export * from "./users.ts";

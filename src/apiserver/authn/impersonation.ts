@@ -5,6 +5,7 @@
  * @see k8s.io/apiserver/pkg/endpoints/filters/impersonation
  */
 import { badRequest } from "#api/index.ts";
+import { serviceAccountGroups } from "#api/kubun/index.ts";
 import { decodeHeaderText, headerValues } from "#lib/http/index.ts";
 import { accessDeniedError, type Attributes } from "../authz/attributes.ts";
 import { type Authorizer } from "../authz/authorizer.ts";
@@ -90,7 +91,7 @@ function permissionsFor({ username, uid, groups, extra }: Wanted): readonly Attr
 function allGroups({ username, groups }: Wanted): readonly string[] {
   if (username === anonymousUser.username) return [...new Set([...groups, ...anonymousUser.groups])];
   const account = groups.length === 0 ? serviceAccount(username) : undefined;
-  const own = account ? ["system:serviceaccounts", `system:serviceaccounts:${account.namespace}`] : groups;
+  const own = account ? serviceAccountGroups(account.namespace) : groups;
   const isComplete = own.includes("system:authenticated") || own.includes("system:unauthenticated");
   return isComplete ? own : [...own, "system:authenticated"];
 }

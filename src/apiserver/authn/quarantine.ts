@@ -5,6 +5,7 @@
  * credential.
  */
 import { ApiError, tokenKeyIdOf } from "#api/index.ts";
+import { serviceAccountPrefix } from "#api/kubun/index.ts";
 import { SharedSlots } from "#lib/base/index.ts";
 import type { RequestContext } from "../context.ts";
 import type { RequestInfo, ResourceRequestInfo } from "../request-info.ts";
@@ -96,15 +97,13 @@ export class CredentialQuarantine implements QuarantineControl {
     if (certificate)
       return this.#isOldCertificate.getOrInsertComputed(certificate, () => !keys.hasSigned(certificate.pem));
     if (connectionUser !== undefined || token === undefined) return false;
-    if (username.startsWith(accountPrefix)) return tokenKeyIdOf(token) !== keys.tokenKeyId;
+    if (username.startsWith(serviceAccountPrefix)) return tokenKeyIdOf(token) !== keys.tokenKeyId;
     return username.startsWith("system:bootstrap:");
   }
 }
 
-const accountPrefix = "system:serviceaccount:";
-
 const namespaceOf = ({ username }: UserInfo): string | undefined =>
-  username.startsWith(accountPrefix) ? username.split(":")[2] : undefined;
+  username.startsWith(serviceAccountPrefix) ? username.split(":")[2] : undefined;
 
 function podOf(user: UserInfo): string | undefined {
   const pod = `${namespaceOf(user) ?? ""}/${user.extra?.["authentication.kubernetes.io/pod-name"]?.[0] ?? ""}`;

@@ -4,6 +4,7 @@
  * @see k8s.io/kubernetes/pkg/serviceaccount
  */
 import { type KubeObject, parseTime } from "#api/index.ts";
+import { serviceAccountGroups, serviceAccountUsername } from "#api/kubun/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { type DeepReadonly, unverifiedClaims, type World } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
@@ -128,7 +129,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
         ...(isExtended ? { warnafter: requestedExpiry } : {}),
       },
       nbf: now,
-      sub: `system:serviceaccount:${namespace}:${account.name}`,
+      sub: serviceAccountUsername(namespace, account.name),
     };
     const header = { alg: signature.algorithm, kid: signature.keyId };
     const signed = `${encodeJson(header)}.${encodeJson(payload)}`;
@@ -235,9 +236,9 @@ function staleAnnotation(payload: Payload, nowSeconds: number): AuthenticationRe
 
 export function serviceAccountUser(of: { namespace: string; name: string; uid: string }): UserInfo {
   return {
-    username: `system:serviceaccount:${of.namespace}:${of.name}`,
+    username: serviceAccountUsername(of.namespace, of.name),
     uid: of.uid,
-    groups: ["system:serviceaccounts", `system:serviceaccounts:${of.namespace}`, "system:authenticated"],
+    groups: serviceAccountGroups(of.namespace),
   };
 }
 

@@ -1,4 +1,5 @@
 /** Selects the authorization modes for a request, and their order. */
+import { serviceAccountUsername } from "#api/kubun/index.ts";
 import type { UserInfo } from "../types.ts";
 import type { Attributes } from "./attributes.ts";
 import type { AuthorizerMode } from "./authorizer.ts";
@@ -40,7 +41,7 @@ const components: ReadonlySet<string> = new Set([
 
 /** `controllers` lists the controllers' ServiceAccount names in kube-system. */
 export function systemUserMatcher(controllers: Iterable<string>): (user: UserInfo) => boolean {
-  const accounts = new Set([...controllers].map((name) => `system:serviceaccount:kube-system:${name}`));
+  const accounts = new Set([...controllers].map((name) => serviceAccountUsername("kube-system", name)));
   return ({ username, groups }) =>
     components.has(username) || accounts.has(username) || groups.includes("system:nodes");
 }

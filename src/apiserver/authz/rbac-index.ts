@@ -3,6 +3,7 @@
  * groups, not on the number of bindings in the cluster.
  */
 import type { Draft } from "#api/index.ts";
+import { serviceAccountUsername } from "#api/kubun/index.ts";
 import type { ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding, Subject } from "#api/types/rbac.v1.ts";
 import { Cache } from "#lib/cache/index.ts";
 import type { UserInfo } from "../types.ts";
@@ -165,7 +166,7 @@ const groupKey = (name: string): string => `group ${name}`;
 function subjectKey({ subject, namespace }: RbacGrant): string {
   if (subject.kind === "Group") return groupKey(subject.name);
   if (subject.kind !== "ServiceAccount") return userKey(subject.name);
-  return userKey(`system:serviceaccount:${subject.namespace || namespace}:${subject.name}`);
+  return userKey(serviceAccountUsername(subject.namespace || namespace, subject.name));
 }
 
 const notFoundText = ({ roleKind, roleName }: RbacGrant): string =>

@@ -1,5 +1,6 @@
 /** Finds the FlowSchema of a request: the first matching one by precedence. Pure. */
 import type { Draft } from "#api/index.ts";
+import { serviceAccountUsername } from "#api/kubun/index.ts";
 import type { FlowSchema, NonResourcePolicyRule, ResourcePolicyRule, Subject } from "#api/types/flowcontrol.v1.ts";
 import { workerNameOf } from "../authn/worker-group.ts";
 import type { UserInfo } from "../types.ts";
@@ -90,7 +91,7 @@ function isSubject(subject: Subject, { username, groups }: UserInfo): boolean {
       return subject.group?.name === "*" || groups.includes(subject.group?.name ?? "");
     case "ServiceAccount": {
       const { namespace = "", name = "" } = subject.serviceAccount ?? {};
-      const prefix = `system:serviceaccount:${namespace}:`;
+      const prefix = serviceAccountUsername(namespace, "");
       return name === "*" ? username.startsWith(prefix) : username === prefix + name;
     }
     default:

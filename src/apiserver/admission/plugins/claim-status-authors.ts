@@ -4,6 +4,7 @@
  * driver's own node or all nodes.
  */
 import { type Draft, forbiddenField, invalid, semanticallyEqual, type FieldError } from "#api/index.ts";
+import { serviceAccountPrefix } from "#api/kubun/index.ts";
 import type { AllocatedDeviceStatus, AllocationResult, ResourceClaim } from "#api/types/resource.v1.ts";
 import { accessDeniedError, type ResourceAttributes } from "../../authz/attributes.ts";
 import type { UserInfo } from "../../types.ts";
@@ -87,7 +88,7 @@ function changedDrivers(
 /** Reports whether all devices are on the node of the pod that the user's token was issued for. */
 function isFromNodeOf({ username, extra = {} }: UserInfo, { nodeSelector }: AllocationResult): boolean {
   const [node, ...more] = extra[nodeNameKey] ?? [];
-  if (!username.startsWith("system:serviceaccount:") || node === undefined || more.length > 0) return false;
+  if (!username.startsWith(serviceAccountPrefix) || node === undefined || more.length > 0) return false;
   const onNode = { key: "metadata.name", operator: "In", values: [node] };
   return semanticallyEqual(nodeSelector?.nodeSelectorTerms, [{ matchFields: [onNode] }]);
 }

@@ -4,7 +4,7 @@
  * needs no knowledge of which product is expensive.
  */
 import { forbidden, type KubeObject } from "#api/index.ts";
-import { mayGrantWrites, storeQuotaAnnotation } from "#api/kubun/index.ts";
+import { mayGrantWrites, serviceAccountUsername, storeQuotaAnnotation } from "#api/kubun/index.ts";
 import type { RoleBinding } from "#api/types/rbac.v1.ts";
 import { resourceName } from "#apiserver/registry/keys.ts";
 import type { DeepReadonly } from "#lib/base/index.ts";
@@ -70,7 +70,7 @@ export function tenantListLimits(context: PluginContext): AdmissionPlugin {
 
 function findLongList({ object, old, user }: AdmissionRequest): string | undefined {
   // A controller copies a template that was checked, or that an administrator applied.
-  if (user.username.startsWith("system:serviceaccount:kube-system:")) return undefined;
+  if (user.username.startsWith(serviceAccountUsername("kube-system", ""))) return undefined;
   const long = [...countEntries(object)].filter(([field, count]) => count > entriesMaxOf(field));
   if (long.length === 0) return undefined;
   const before = countEntries(old);

@@ -1,6 +1,7 @@
 /** Reviews what a namespace's ServiceAccounts may do, because an editor can create any of them, and act as it. */
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import { isReason } from "#api/index.ts";
+import { serviceAccountGroups, serviceAccountUsername } from "#api/kubun/index.ts";
 import type { SubjectAccessReview } from "#api/types/authorization.v1.ts";
 import type { Subject } from "#api/types/rbac.v1.ts";
 
@@ -111,18 +112,11 @@ async function listAccounts(client: Client, namespace: string): Promise<Readonly
 
 /** The account `default` stands for the groups that all accounts of the namespace share. */
 function accountOf({ kind, name, namespace: own }: Subject, scope: string, namespace: string): string | undefined {
-  if (kind === "Group") return groupsOf(namespace).includes(name) ? "default" : undefined;
+  if (kind === "Group") return serviceAccountGroups(namespace).includes(name) ? "default" : undefined;
   if (kind === "ServiceAccount") return (own || scope) === namespace ? name : undefined;
-  const prefix = usernameOf(namespace, "");
+  const prefix = serviceAccountUsername(namespace, "");
   return name.startsWith(prefix) ? name.slice(prefix.length) : undefined;
 }
-
-const usernameOf = (namespace: string, name: string): string => `system:serviceaccount:${namespace}:${name}`;
-const groupsOf = (namespace: string): readonly string[] => [
-  "system:serviceaccounts",
-  `system:serviceaccounts:${namespace}`,
-  "system:authenticated",
-];
 
 /** Returns undefined if an authorizer has failed. */
 async function review(
@@ -137,7 +131,11 @@ async function review(
     method: "POST",
     headers: { "content-type": "application/json" },
     body: JSON.stringify({
-      spec: { user: usernameOf(namespace, name), groups: groupsOf(namespace), resourceAttributes },
+      spec: {
+        user: serviceAccountUsername(namespace, name),
+        groups: serviceAccountGroups(namespace),
+        resourceAttributes,
+      },
     }),
   });
   const { status } = (await response.json()) as SubjectAccessReview;
