@@ -15,6 +15,7 @@ import {
   type StandbyState,
   volumeReplications,
   type VolumeReplicationStatus,
+  volumeSetsFeature,
 } from "#features/replication/api/index.ts";
 import { replicationControllers } from "#features/replication/controllers/index.ts";
 import { until } from "../../support/eventually.ts";
@@ -333,6 +334,29 @@ describe("copies on several nodes", () => {
     await api.patch(nodes, "m2", readiness(true));
     await settle();
     expect(await nodeOfVolume("data")).toBe("m2");
+  });
+
+  test.each([
+    ["older", "2026-06-10T11:59:50Z", true],
+    ["newer", "2026-06-10T11:59:58Z", false],
+  ])("a failed pool's handover begins only without a newer copy: the other is %s", async (_, copyTime, begins) => {
+    const declaredFeatures = [replicatedVolumesFeature, volumeSetsFeature];
+    for (const each of ["m1", "m3"]) await api.patch(nodes, each, { status: { declaredFeatures } });
+    const copy = { snapshots: [{ directory, generation: "f".repeat(16) }], copyTime };
+    const controller = await start(replacing, (line) => {
+      if (line.endsWith("capture")) return new Response("the pool is read-only", { status: 500 });
+      if (line.startsWith("GET nodes/m1/proxy")) return Response.json({ poolFault: "read-only" });
+      return line.startsWith("GET nodes/m2/proxy") && Response.json({ ...current, copy });
+    });
+    await until(async () => {
+      await controller.reconcile(name);
+      return (await statusOf()).phase === "Current";
+    });
+    // As if another volume had no current copy yet.
+    await api.patch(volumeReplications, name, { status: replacing });
+    await controller.world.advance(16_000);
+    await controller.reconcile(name);
+    expect((await statusOf()).promotion?.handover === true).toBe(begins);
   });
 
   test("nothing fails over by itself to the older copy", async () => {

@@ -57,6 +57,14 @@ test("it names and takes the newest copy, even if a former standby has that", as
   cluster.node(older).start();
   await site.until(async () => isNodeReady(await client.get(resources.nodes, { name: older })));
 
+  // The node with that copy stops responding after the plan was made.
+  let reads = 0;
+  const before = ({ url }: Request) => {
+    if (url.includes(`/nodes/${newer}/proxy/`) && ++reads > 1) throw new Error("no response");
+  };
+  expect((await site.run("volume restore db -n shop --standby --force --yes", { before })).code).not.toBe(0);
+  expect([reads > 1, (await client.get(volumeReplications, key)).spec.promote]).toEqual([true, undefined]);
+
   const output = await site.must("volume restore db -n shop --standby --force --yes -o json");
   expect(newer).not.toBe(older);
   expect([JSON.parse(output).node, ...(await site.volumes()).map(localVolumeNodeOf)]).toEqual([newer, newer]);
