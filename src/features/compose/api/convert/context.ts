@@ -24,6 +24,8 @@ export interface TargetCluster {
   readonly settings?: Pick<ApplicationSettings, "key" | "annotations">;
   /** Defaults to an empty namespace. */
   readonly deployed?: DeployedObjects;
+  /** The deployed services that are not stopped, whatever their profiles. */
+  readonly running?: readonly string[];
   /** By service. Defaults to the facts that are recorded on the deployed workloads. */
   readonly imageInfo?: ReadonlyMap<string, ImageInfo>;
   /** Services that get new anonymous volumes. */

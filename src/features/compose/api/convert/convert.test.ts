@@ -437,31 +437,41 @@ describe("a workload does not depend on the command", () => {
     expect(appOf("COMPOSE_PROFILES=p", "extra")).toEqual(appOf());
   });
 
-  test("and neither does a network's policy", () => {
-    const services = { app: { image: "a" }, extra: { image: "a", profiles: ["p"], networks: ["default", "back"] } };
-    const text = JSON.stringify({ services, networks: { back: { internal: true } } });
-    const policyOf = (env: string) =>
-      convertTestProject(text, {}, { ".env": env }).get("NetworkPolicy/network-default");
-    expect(policyOf("")).toEqual(policyOf("COMPOSE_PROFILES=p"));
-    expect(policyOf("")).toMatchObject({ spec: { egress: [{}] } });
+  test.each([
+    ["is in an internal network too", { networks: ["default", "back"] }, ["extra"], [{}]],
+    ["is in an internal network too, but does not run", { networks: ["default", "back"] }, [], undefined],
+    ["is only in an internal network", { networks: ["back"] }, ["extra"], undefined],
+    ["joins a network", { network_mode: "service:app" }, ["extra"], undefined],
+  ])("and a network allows all egress only where it must: a disabled service %s", (_, extra, running, egress) => {
+    const services = { app: { image: "a" }, extra: { image: "a", profiles: ["p"], ...extra } };
+    const { get } = convertTestProject(JSON.stringify({ services, networks: { back: { internal: true } } }), {
+      running,
+    });
+    expect(get<NetworkPolicy>("NetworkPolicy/network-default").spec!.egress).toEqual(egress as never);
   });
 
-  test("and labels count while their service is deployed, as Traefik's do while it runs", () => {
+  test("and labels count while their service runs, as Traefik's do", () => {
     const router = { "traefik.http.routers.a.rule": "Host(`a.example`)", "traefik.http.routers.a.middlewares": "sso" };
     const extra = { labels: { "traefik.http.middlewares.sso.forwardauth.address": "http://extra:9091/" } };
     const { services } = convert({ labels: router }, extra, "COMPOSE_PROFILES=p");
-    const deployed = { workloads: [services.get("extra")!.workload], claims: [] };
     const disabled = convert({ labels: router }, extra);
     expect(disabled.services.get("app")!.urls).toEqual([]);
-    expect(disabled.retarget({ deployed }).services.get("app")).toEqual(services.get("app"));
+    expect(disabled.retarget({ running: ["extra"] }).services.get("app")).toEqual(services.get("app"));
   });
 
-  test("and an enabled service takes over the host of a disabled one", () => {
-    const routed = (name: string) => ({ labels: { [`traefik.http.routers.${name}.rule`]: "Host(`a.example`)" } });
-    const { services } = convert({}, routed("old"), "COMPOSE_PROFILES=p");
-    const deployed = { workloads: [services.get("extra")!.workload], claims: [] };
-    const { urls } = convert(routed("new"), routed("old")).retarget({ deployed }).services.get("app")!;
-    expect(urls).toEqual(["https://a.example/"]);
+  test.each([
+    ["host", { "traefik.http.routers.b.rule": "Host(`a.example`)" }],
+    ["router", { "traefik.http.routers.A.rule": "Host(`b.example`)" }],
+    ["middleware", { "traefik.http.middlewares.lan.ipallowlist.sourcerange": "0.0.0.0/0" }],
+  ])("and an enabled service takes over the %s of a disabled one", (_, labels) => {
+    const own = {
+      "traefik.http.routers.a.rule": "Host(`a.example`)",
+      "traefik.http.routers.a.middlewares": "lan",
+      "traefik.http.middlewares.lan.ipallowlist.sourcerange": "10.0.0.0/8",
+    };
+    const alone = convert({ labels: own }, { labels });
+    expect(alone.services.get("app")!.urls).toEqual(["https://a.example/"]);
+    expect(alone.retarget({ running: ["extra"] }).services).toEqual(alone.services);
   });
 
   test("and waits for no claim of a disabled service", () => {

@@ -104,10 +104,8 @@ export function convertProject(
     ),
     ...disabledUsers.map((each) => [each.name, unreported.attempt([], () => convertMounts(each)) ?? []] as const),
   ]);
-  const routings = routingByService(
-    contexts,
-    disabledAmong(target.deployed?.workloads.flatMap((each) => composeServiceOf(each) ?? []) ?? []),
-  );
+  const remaining = disabledAmong(target.running ?? []);
+  const routings = routingByService(contexts, remaining);
   const services = contexts.map((each): [string, ConvertedService] => {
     const own = each.name === target.oneOff ? convertMounts({ ...each, target }) : attachments.get(each.name)!;
     const { objects: routes, urls, port: routedPort } = routings.get(each.name)!;
@@ -144,7 +142,7 @@ export function convertProject(
     namespace: target.namespace,
     historyLimit: readExtension<ProjectExtension>(project["x-kubun"], projectExtensionKeys, ["x-kubun"], notes)
       .history_limit,
-    shared: networkPoliciesOf(context),
+    shared: networkPoliciesOf(context, [...contexts, ...remaining]),
     services: new Map(services),
   };
   rejectClashes(conversion, notes);

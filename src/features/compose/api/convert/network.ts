@@ -269,10 +269,19 @@ export const networkLabelsOf = ({ project, service }: ServiceContext): Readonly<
   Object.assign({}, ...networksOf(project, service).map(([, network]) => labelOf(network))) as Record<string, string>;
 
 /** NetworkPolicies are additive, like Compose networks: a pod is reachable from every network that it is in. */
-export function networkPoliciesOf(context: ConversionContext): readonly Manifest<NetworkPolicy>[] {
-  const { project, withAllProfiles, notes, target } = context;
+export function networkPoliciesOf(
+  context: ConversionContext,
+  members: readonly ServiceContext[],
+): readonly Manifest<NetworkPolicy>[] {
+  const { project, notes, target } = context;
   const networks = usedNetworksOf(project);
-  const limitsEgress = [...usedNetworksOf(withAllProfiles).values()].some(({ internal }) => internal);
+  // A rule that allows all egress overrides the namespace's own policies, so only these networks have an egress rule.
+  const withEgressRule = new Set(
+    members
+      .map((each) => networksOf(each.project, each.service))
+      .filter((own) => own.some(([, { internal }]) => internal))
+      .flatMap((own) => own.map(([key]) => key)),
+  );
   return Array.from(networks, ([key, network]) => {
     if (!["bridge", "overlay", undefined].includes(network.driver)) {
       notes.reject(
@@ -291,6 +300,7 @@ export function networkPoliciesOf(context: ConversionContext): readonly Manifest
     const isOpen = isNamed && target.namespaceLabels?.[labelKeyOf(network)] === "true";
     const others = isOpen ? [{ podSelector, namespaceSelector: { matchLabels: labelOf(network) } }] : [];
     const peers = key === "mode-none" ? undefined : [{ podSelector }, ...others];
+    const limitsEgress = withEgressRule.has(key);
     const egress = network.internal ? (peers ? [{ to: peers }] : []) : [{}];
     return policyOf(projectMetadata(context, `network-${toDnsLabel(key)}`), {
       podSelector,

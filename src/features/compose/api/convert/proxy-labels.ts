@@ -130,6 +130,10 @@ export class ProxyLabels {
     return new ProxyLabels(Object.fromEntries(entries.map(([key, value]) => [key.slice(start.length), value])));
   }
 
+  filter(isKept: (key: string) => boolean): ProxyLabels {
+    return new ProxyLabels(Object.fromEntries([...this.#values].filter(([key]) => isKept(key))));
+  }
+
   namesBelow(prefix: string): readonly string[] {
     const keys = this.below(prefix).keys();
     return [...new Set(keys.map((key) => key.split(".")[0]))];

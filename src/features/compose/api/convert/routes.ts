@@ -16,7 +16,7 @@ import {
 } from "./proxy-labels.ts";
 import { checkRoutes } from "./route-checks.ts";
 import { type IngressPath, routeTableOf } from "./route-table.ts";
-import { traefikRoutes } from "./traefik-labels.ts";
+import { traefikRoutes, withoutRedefined } from "./traefik-labels.ts";
 
 export interface ServiceRouting {
   readonly objects: readonly KubeObject[];
@@ -28,7 +28,7 @@ export interface ServiceRouting {
 /**
  * Returns the routing for each service, by name.
  *
- * @param remaining the disabled services that are still deployed. Others may use their middlewares, or authenticate for them.
+ * @param remaining the disabled services that still run. Others may use their middlewares, or authenticate for them.
  */
 export function routingByService(
   enabled: readonly ServiceContext[],
@@ -40,7 +40,8 @@ export function routingByService(
     const { notes, at } = byName.get(service)!;
     notes.warn(label === "x-kubun" ? at(label, "host") : at("labels", label), text);
   };
-  const services = contexts.map(labeledServiceOf);
+  const ofEnabled = enabled.map(labeledServiceOf);
+  const services = [...ofEnabled, ...withoutRedefined(remaining.map(labeledServiceOf), ofEnabled)];
   const ofLabels = [...traefikRoutes(contexts[0]?.project.name ?? "", services), ...caddyRoutes(services)];
   for (const each of ofLabels) if ("why" in each) warn(each, `has no effect, because ${each.why}`);
   const labeled = Map.groupBy(

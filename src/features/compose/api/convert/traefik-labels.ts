@@ -44,6 +44,16 @@ export function traefikRoutes(project: string, all: readonly LabeledService[]): 
   return [...routes, ...services.flatMap((each) => ignoredLabelsOf(each, common.used))];
 }
 
+/** Removes the routers, middlewares and Traefik services that `preferred` define too. */
+export function withoutRedefined(
+  services: readonly LabeledService[],
+  preferred: readonly LabeledService[],
+): readonly LabeledService[] {
+  const definitionOf = (key: string): string => /^traefik\.\w+\.\w+\.[^.]+\./.exec(key)?.[0] ?? "";
+  const defined = new Set(preferred.flatMap(({ labels }) => labels.keys().map(definitionOf)).filter(Boolean));
+  return services.map((each) => ({ ...each, labels: each.labels.filter((key) => !defined.has(definitionOf(key))) }));
+}
+
 function ignoredLabelsOf({ name: service, labels }: LabeledService, used: Scope["used"]): readonly IgnoredLabel[] {
   const keys = labels.keys().filter((key) => key.startsWith("traefik."));
   // The proxy reaches a pod on any network.

@@ -16,16 +16,17 @@ import { localPortsAnnotation, sharedDirectoriesAnnotation, type TargetCluster }
 import type { Workload } from "../convert/workload.ts";
 import type { Project } from "../model.ts";
 import { ComposeError } from "../diagnostics.ts";
-import { projectSelector } from "../names.ts";
+import { composeServiceOf, projectSelector } from "../names.ts";
 import { readNamespaceLabels } from "./namespace.ts";
 import { emptyIfDenied, type ProjectHandle, servicePodsOf } from "./observer.ts";
+import { isStopped } from "./workloads.ts";
 import { serviceTemplateOf } from "../convert/pod-template.ts";
 import { releaseContextOf } from "./application.ts";
 import { serviceImageOf } from "../convert/container.ts";
 import type { ConvertedProject } from "../convert/convert.ts";
 
 export type ClusterInventory = Required<
-  Pick<TargetCluster, "namespace" | "namespaceLabels" | "nodes" | "images" | "deployed" | "settings">
+  Pick<TargetCluster, "namespace" | "namespaceLabels" | "nodes" | "images" | "deployed" | "running" | "settings">
 > & { readonly state: ApplicationState };
 
 /** If the user may not list nodes, `nodes` is empty, which the conversion takes as unknown. */
@@ -37,6 +38,7 @@ export async function readClusterInventory(handle: ProjectHandle, project?: Proj
     readApplicationState(releaseContextOf(handle)),
     readNamespaceLabels(handle),
   ]);
+  const workloads = state.present.filter(isWorkload) as Workload[];
   return {
     namespace,
     namespaceLabels,
@@ -49,9 +51,10 @@ export async function readClusterInventory(handle: ProjectHandle, project?: Proj
     })),
     deployed: {
       claims: state.present.filter(isClaim) as Manifest<PersistentVolumeClaim>[],
-      workloads: state.present.filter(isWorkload) as Workload[],
+      workloads,
       removed: removedManifestsOf(state).filter(isWorkload) as Workload[],
     },
+    running: workloads.flatMap((each) => (isStopped(each) ? [] : (composeServiceOf(each) ?? []))),
     state,
     settings: state.settings,
     images,
