@@ -44,6 +44,7 @@ export function offeredNetworksOf(pod: Pod, all: Iterable<RuntimePod>): readonly
  *
  * - A shared network ends with the pod's first container. The pods that have joined it then have no way out, and the
  *   next container finds no rules or devices of the last one.
+ * - A sandbox from a kubelet that could not share networks is never offered.
  * - A pod leaves a network that has ended once another is offered. Until then it keeps running, as in Docker.
  */
 export function isSandboxOutdated(
@@ -57,5 +58,6 @@ export function isSandboxOutdated(
       ({ sandboxId, name, state }) => sandboxId === sandbox.id && name === first && state === "exited",
     );
   }
+  if (sharedNetworkOf(pod)) return sandbox !== undefined;
   return offered.length > 0 && !offered.some(({ id }) => id === sandbox?.annotations[joinedAnnotation]);
 }
