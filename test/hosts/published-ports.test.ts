@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { gatewayAddress, NetworkSegment } from "#lab/chaos/segment.ts";
 import { skipReason } from "../e2e/harness.ts";
 import { busyboxImage, importBusybox } from "../e2e/images.ts";
+import { descendants } from "../e2e/node-inspection.ts";
 import { run } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
@@ -148,6 +149,29 @@ describe.skipIf(cannotRun(skipReason))("a published port", () => {
     }
     await untilSeen(host, 8080, gatewayAddress);
     await waitForHealthyHost(host);
+  });
+
+  test("is closed after a reboot until the firewall's rules are applied to it", async () => {
+    using segment = new NetworkSegment(1);
+    await using host = new Host(segment.machines[0]!);
+    await host.sh(firewalls["nftables, which filters only input"]!.enable as string);
+    await host.node.start();
+    await importBusybox(host.node);
+    await up(host, { web: serviceWith(["7000:80", "8080:80"], { "x-kubun": { all_nodes: true } }) });
+    await eventually("an answer", () => clientSeenAt(host, 7000));
+
+    // A reboot would stop the pod too, which would hide an open port.
+    const { pid } = descendants(host.node.agent!.pid).find(({ command }) => /\bkubelet\b/.test(command))!;
+    process.kill(pid, "SIGSTOP");
+    try {
+      await host.sh("nft list tables | grep -E 'kubun-(in|services)' | sed 's/^/delete /' | nft -f -");
+      await eventually("the Service rules", async () => (await host.sh("nft list tables")).includes("kubun-services"));
+      expect(await clientSeenAt(host, 8080)).toBe("");
+    } finally {
+      process.kill(pid, "SIGCONT");
+    }
+    await eventually("an answer", () => clientSeenAt(host, 7000));
+    expect(await clientSeenAt(host, 8080)).toBe("");
   });
 
   test("answers only on its node, where it stays, unless all nodes are asked for", async () => {

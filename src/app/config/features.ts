@@ -24,6 +24,8 @@ export const usesExternalServiceProxy = (config: NodeConfig): boolean =>
 
 export const hasRealPods = (config: NodeConfig): boolean => hasKubelet(config) && config.runtime !== "simulated";
 
+export const filtersPublishedPorts = (config: NodeConfig): boolean => hasRealPods(config) && process.getuid?.() === 0;
+
 export const hasIngress = ({ disabled, runtime }: NodeConfig): boolean =>
   !disabled.has("ingress") && runtime !== "simulated";
 

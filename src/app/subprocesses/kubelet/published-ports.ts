@@ -6,7 +6,7 @@ import { ApplyLoop, cidrsOf, repeat } from "#lib/base/index.ts";
 import { PublishedPortFilter } from "#node/network/io.ts";
 import { withCache } from "#node/offline-mode/index.ts";
 import { defineComponent, startedComponent } from "../../components/component.ts";
-import { hasRealPods } from "../../config/features.ts";
+import { filtersPublishedPorts } from "../../config/features.ts";
 import { connectToApi } from "../api-access.host.ts";
 import { offlineCache } from "../offline-cache.ts";
 import { allNodes } from "./network.ts";
@@ -20,7 +20,7 @@ const syncMsMax = 60_000;
 export const publishedPorts = defineComponent({
   name: "published-ports",
   runsIn: "kubelet",
-  isEnabled: (config) => hasRealPods(config) && process.getuid?.() === 0,
+  isEnabled: filtersPublishedPorts,
   needs: { cache: offlineCache, setup: kubeletSetup, nodes: allNodes },
   onError: "restart",
   start({ world, config: { nodeName: name, podCidr }, cache, setup, nodes }) {
@@ -49,7 +49,7 @@ export const publishedPorts = defineComponent({
       ...options,
       what: "the firewall rules for published ports",
       async apply() {
-        // Until then, the previous run's rules stay in effect.
+        // Until then, the previous run's rules stay in effect, or the Service proxy has closed the ports.
         if (!informers.every(({ hasSynced }) => hasSynced)) {
           if (world.clock.monotonicMs() - startedMs < syncMsMax) return;
           throw new Error("the API server has not listed the Services and pods");

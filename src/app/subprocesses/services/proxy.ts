@@ -1,16 +1,17 @@
 /** Runs the Service proxy, its outlier detection, and the announcer for load balancer addresses. */
 import { createInformerSet, type InformerSet, RequestMetrics, resourceReferences } from "#api/client/index.ts";
 import { serviceTraffic } from "#api/index.ts";
-import { untilAborted } from "#lib/base/index.ts";
+import { firewalledPortsOf } from "#api/kubun/index.ts";
+import { cidrsOf, untilAborted } from "#lib/base/index.ts";
 import { startAnnouncer } from "#node/announcer/index.ts";
 import { isOffLink, neighborDeviceFor, openNeighborDevice } from "#node/announcer/io.ts";
 import { podNetworkPorts } from "#node/network/index.ts";
-import { listenersOf, readHostPorts } from "#node/network/io.ts";
+import { listenersOf, PublishedPortFilter, readHostPorts } from "#node/network/io.ts";
 import { withCache } from "#node/offline-mode/index.ts";
 import { ConnectionMeter, createProxy, type ProxyOptions, TrafficReporter } from "#node/proxy/index.ts";
 import { createDataplanes, HealthCheckPorts, NftPacketCounters, raiseConntrackSettings } from "#node/proxy/io.ts";
 import { defineComponent, defineComponentSlot, startedComponent } from "../../components/component.ts";
-import { hasBuiltInNetwork, usesExternalServiceProxy } from "../../config/features.ts";
+import { filtersPublishedPorts, hasBuiltInNetwork, usesExternalServiceProxy } from "../../config/features.ts";
 import { clusterPorts } from "../../config/network/cluster-ports.ts";
 import { agentIpcChannel } from "../agent-ipc-channel.ts";
 import { type ApiAccess, connectToApi } from "../api-access.host.ts";
@@ -87,6 +88,12 @@ export const serviceProxy = defineComponent({
           : (protocol) => [...listenersOf(protocol), ...readHostPorts(paths.network, protocol)],
       // If this node's DNS is disabled, the address may belong to the Service of another DNS server.
       servedAddresses: config.disabled.has("dns") ? [] : [config.dnsAddress],
+      // The kubelet's process, which applies the host's firewall to these ports, may start later.
+      beforeFirstRules(family) {
+        if (!filtersPublishedPorts(config)) return;
+        const cidr = cidrsOf(config.podCidr).find((each) => each.family === family)!;
+        new PublishedPortFilter(cidr).closeUntilApplied([...services.list()].flatMap(firewalledPortsOf));
+      },
       healthChecks: new HealthCheckPorts(world.log),
       reserved: { nodes, ports: clusterPorts(config), tunnelPorts: podNetworkPorts },
       httpProxy: portsOfHttpProxy(config, informers),

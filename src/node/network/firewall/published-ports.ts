@@ -61,6 +61,14 @@ export class PublishedPortFilter {
     return problems;
   }
 
+  /** Closes the ports until the next `apply`, in any process. */
+  closeUntilApplied(given: readonly PublishedPort[]): void {
+    const ports = portsOfFamily({ clusterCidr: this.#clusterCidr, ports: given });
+    if (ports.length === 0) return;
+    using socket = new NftSocket(this.#clusterCidr.family);
+    if (socket.table(closingTable) === undefined) this.#close(socket, ports);
+  }
+
   #close(socket: NftSocket, ports: readonly PublishedPort[]): void {
     if (ports.length === 0 && socket.table(closingTable) === undefined) return;
     const batch = new NftBatch(this.#clusterCidr.family).addTable(closingTable).deleteTable(closingTable);
