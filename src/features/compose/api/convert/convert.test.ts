@@ -413,6 +413,11 @@ describe("a workload does not depend on the command", () => {
     const volumes = { data: {}, more: {}, outside: { external: true } };
     return convertTestProject(JSON.stringify({ services, volumes }), { nodes, oneOff }, { ".env": env });
   };
+  const withExtra = (state: string) => {
+    const { workload } = convert({}, {}, "COMPOSE_PROFILES=p").services.get("extra")!;
+    const workloads = state === "absent" ? [] : [workload];
+    return { deployed: { workloads, claims: [] }, running: state === "running" ? ["extra"] : [] };
+  };
 
   test.each<[string, object, object]>([
     ["uses its network", {}, user],
@@ -438,15 +443,15 @@ describe("a workload does not depend on the command", () => {
   });
 
   test.each([
-    ["is in an internal network too", { networks: ["default", "back"] }, ["extra"], [{}]],
-    ["is in an internal network too, but does not run", { networks: ["default", "back"] }, [], undefined],
-    ["is only in an internal network", { networks: ["back"] }, ["extra"], undefined],
-    ["joins a network", { network_mode: "service:app" }, ["extra"], undefined],
-  ])("and a network allows all egress only where it must: a disabled service %s", (_, extra, running, egress) => {
+    ["is in an internal network too", { networks: ["default", "back"] }, "running", [{}]],
+    ["is in an internal network too, and may be started", { networks: ["default", "back"] }, "stopped", [{}]],
+    ["is in an internal network too, but is not deployed", { networks: ["default", "back"] }, "absent", undefined],
+    ["is only in an internal network", { networks: ["back"] }, "running", undefined],
+    ["joins a network", { network_mode: "service:app" }, "running", undefined],
+  ])("and a network allows all egress only where it must: a disabled service %s", (_, extra, state, egress) => {
     const services = { app: { image: "a" }, extra: { image: "a", profiles: ["p"], ...extra } };
-    const { get } = convertTestProject(JSON.stringify({ services, networks: { back: { internal: true } } }), {
-      running,
-    });
+    const text = JSON.stringify({ services, networks: { back: { internal: true } } });
+    const { get } = convertTestProject(text, withExtra(state));
     expect(get<NetworkPolicy>("NetworkPolicy/network-default").spec!.egress).toEqual(egress as never);
   });
 
@@ -456,7 +461,8 @@ describe("a workload does not depend on the command", () => {
     const { services } = convert({ labels: router }, extra, "COMPOSE_PROFILES=p");
     const disabled = convert({ labels: router }, extra);
     expect(disabled.services.get("app")!.urls).toEqual([]);
-    expect(disabled.retarget({ running: ["extra"] }).services.get("app")).toEqual(services.get("app"));
+    expect(disabled.retarget(withExtra("stopped")).services.get("app")!.urls).toEqual([]);
+    expect(disabled.retarget(withExtra("running")).services.get("app")).toEqual(services.get("app"));
   });
 
   test.each([
@@ -471,7 +477,7 @@ describe("a workload does not depend on the command", () => {
     };
     const alone = convert({ labels: own }, { labels });
     expect(alone.services.get("app")!.urls).toEqual(["https://a.example/"]);
-    expect(alone.retarget({ running: ["extra"] }).services).toEqual(alone.services);
+    expect(alone.retarget(withExtra("running")).services).toEqual(alone.services);
   });
 
   test("and waits for no claim of a disabled service", () => {

@@ -104,8 +104,9 @@ export function convertProject(
     ),
     ...disabledUsers.map((each) => [each.name, unreported.attempt([], () => convertMounts(each)) ?? []] as const),
   ]);
-  const remaining = disabledAmong(target.running ?? []);
-  const routings = routingByService(contexts, remaining);
+  const routings = routingByService(contexts, disabledAmong(target.running ?? []));
+  // `compose start` runs a stopped service under the policies of this conversion.
+  const remaining = disabledAmong(target.deployed?.workloads.flatMap((each) => composeServiceOf(each) ?? []) ?? []);
   const services = contexts.map((each): [string, ConvertedService] => {
     const own = each.name === target.oneOff ? convertMounts({ ...each, target }) : attachments.get(each.name)!;
     const { objects: routes, urls, port: routedPort } = routings.get(each.name)!;
