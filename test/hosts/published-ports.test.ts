@@ -81,6 +81,18 @@ END`,
   },
 };
 
+/** The firewall admits only port 7000. */
+async function startBehindFirewall(host: Host, ports: string[]): Promise<void> {
+  await host.sh(firewalls["nftables, which filters only input"]!.enable as string);
+  await host.node.start();
+  await importBusybox(host.node);
+  await up(host, { web: serviceWith(ports, { "x-kubun": { all_nodes: true } }) });
+  await untilSeen(host, 7000, gatewayAddress);
+}
+
+const deleteTables = (pattern: string) => `nft list tables | grep '${pattern}' | sed 's/^/delete /' | nft -f -`;
+const loseCopies = deleteTables("kubun-in[-46]");
+
 describe.skipIf(cannotRun(skipReason))("a published port", () => {
   test.each(Object.keys(firewalls))("stays closed behind %s, until the printed command opens it", async (name) => {
     const { enable, allowFrom } = firewalls[name]!;
@@ -151,27 +163,54 @@ describe.skipIf(cannotRun(skipReason))("a published port", () => {
     await waitForHealthyHost(host);
   });
 
-  test("is closed after a reboot until the firewall's rules are applied to it", async () => {
+  test.each([
+    ["nftables", deleteTables("kubun-services"), "nft list tables | grep kubun-services"],
+    ["iptables", "iptables -t nat -F PREROUTING", "iptables -t nat -S PREROUTING | grep KUBUN-"],
+  ])("is closed after a reboot until the firewall applies to it, with the %s proxy", async (mode, lose, check) => {
     using segment = new NetworkSegment(1);
     await using host = new Host(segment.machines[0]!);
-    await host.sh(firewalls["nftables, which filters only input"]!.enable as string);
-    await host.node.start();
-    await importBusybox(host.node);
-    await up(host, { web: serviceWith(["7000:80", "8080:80"], { "x-kubun": { all_nodes: true } }) });
-    await eventually("an answer", () => clientSeenAt(host, 7000));
+    host.flags.push("--proxy-mode", mode);
+    await startBehindFirewall(host, ["7000:80", "8080:80"]);
 
     // A reboot would stop the pod too, which would hide an open port.
     const { pid } = descendants(host.node.agent!.pid).find(({ command }) => /\bkubelet\b/.test(command))!;
     process.kill(pid, "SIGSTOP");
     try {
-      await host.sh("nft list tables | grep -E 'kubun-(in|services)' | sed 's/^/delete /' | nft -f -");
-      await eventually("the Service rules", async () => (await host.sh("nft list tables")).includes("kubun-services"));
+      await host.sh(`${loseCopies}; ${lose}`);
+      await eventually("the Service rules", () => host.sh(check), 60_000);
       expect(await clientSeenAt(host, 8080)).toBe("");
     } finally {
       process.kill(pid, "SIGCONT");
     }
     await eventually("an answer", () => clientSeenAt(host, 7000));
     expect(await clientSeenAt(host, 8080)).toBe("");
+  });
+
+  test("of a pod is closed after a reboot while the firewall's rules are being copied", async () => {
+    using segment = new NetworkSegment(1);
+    await using host = new Host(segment.machines[0]!);
+    await startBehindFirewall(host, ["7000:80", "81:80"]);
+    await host.node.stop();
+    await host.sh(loseCopies);
+    expect(await clientSeenAt(host, 81)).toBe(gatewayAddress);
+
+    const nft = Bun.which("nft")!;
+    const directory = testDirectory();
+    const blocked = `#!/bin/sh\ntouch ${directory}/called; flock ${directory} true; exec ${directory}/nft "$@"`;
+    await Bun.write(join(directory, "blocked"), blocked);
+    await host.sh(`cp ${nft} ${directory}; chmod +x ${directory}/blocked; mount --bind ${directory}/blocked ${nft}`);
+    const lock = Bun.spawn(["flock", directory, "sh", "-c", "echo locked; cat"], { stdin: "pipe" });
+    try {
+      await lock.stdout.getReader().read();
+      await host.node.start();
+      await eventually("the copy to begin", () => Bun.file(join(directory, "called")).exists());
+      expect(await clientSeenAt(host, 81)).toBe("");
+    } finally {
+      await lock.stdin.end();
+      await host.sh(`umount --lazy ${nft}`);
+    }
+    await untilSeen(host, 7000, gatewayAddress);
+    expect(await clientSeenAt(host, 81)).toBe("");
   });
 
   test("answers only on its node, where it stays, unless all nodes are asked for", async () => {

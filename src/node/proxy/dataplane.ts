@@ -18,8 +18,6 @@ export interface Dataplane {
    * rules.
    */
   replace(frontends: readonly Frontend[]): Promise<void>;
-  /** Reports whether nf_tables has rules from this or a previous run. */
-  hasRules?(): boolean;
   /** Applies differences to the rules of the last successful call. After a rejection the caller must call `replace`. */
   update(changes: readonly FrontendChange[]): Promise<void>;
   /** Returns false if other software has removed or changed the rules. The caller should then call `replace`. */

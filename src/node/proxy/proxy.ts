@@ -61,8 +61,8 @@ export interface ProxyOptions {
     readonly yieldsTo: () => readonly string[];
     readonly classes: Informer<IngressClass>;
   };
-  /** Runs before the nftables dataplane writes rules to a kernel that has none, as after a reboot. */
-  readonly beforeFirstRules?: (family: IpFamily) => void;
+  /** Runs before all rules are written, which is at the start and after they were lost. */
+  readonly beforeReplace?: () => void;
   /** If omitted, load balancers cannot find out which nodes have endpoints. */
   readonly healthChecks?: HealthCheckServer;
   /**
@@ -309,14 +309,14 @@ class ServiceProxy implements Proxy {
   }
 
   async #apply(everything: boolean): Promise<void> {
-    const { world, healthChecks, beforeFirstRules } = this.#options;
+    const { world, healthChecks, beforeReplace } = this.#options;
     const startedMs = world.clock.monotonicMs();
     const changedAtMs = this.#changedAtMs;
     this.#changedAtMs = undefined;
     try {
       this.#planDirty();
+      if (everything) beforeReplace?.();
       for (const [dataplane, table] of this.#tables) {
-        if (everything && dataplane.hasRules?.() === false) beforeFirstRules?.(dataplane.family);
         const changes = table.takeChanges();
         if (everything) await dataplane.replace(table.frontends());
         else if (changes.length > 0) await dataplane.update(changes);

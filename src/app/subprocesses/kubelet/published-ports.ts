@@ -49,12 +49,13 @@ export const publishedPorts = defineComponent({
       ...options,
       what: "the firewall rules for published ports",
       async apply() {
-        // Until then, the previous run's rules stay in effect, or the Service proxy has closed the ports.
+        const ports = informers.flatMap((each) => [...each.list()].flatMap(firewalledPortsOf));
+        for (const filter of filters) filter.closeUntilApplied("kubelet", ports);
+        // Until then, the previous run's rules stay in effect, or the ports are closed.
         if (!informers.every(({ hasSynced }) => hasSynced)) {
           if (world.clock.monotonicMs() - startedMs < syncMsMax) return;
           throw new Error("the API server has not listed the Services and pods");
         }
-        const ports = informers.flatMap((each) => [...each.list()].flatMap(firewalledPortsOf));
         state.isIdle = ports.length === 0;
         state.problems = (await Promise.all(filters.map((filter) => filter.apply(ports)))).flat();
         publishing.request();

@@ -9,7 +9,13 @@ import { podNetworkPorts } from "#node/network/index.ts";
 import { listenersOf, PublishedPortFilter, readHostPorts } from "#node/network/io.ts";
 import { withCache } from "#node/offline-mode/index.ts";
 import { ConnectionMeter, createProxy, type ProxyOptions, TrafficReporter } from "#node/proxy/index.ts";
-import { createDataplanes, HealthCheckPorts, NftPacketCounters, raiseConntrackSettings } from "#node/proxy/io.ts";
+import {
+  createDataplanes,
+  HealthCheckPorts,
+  NftPacketCounters,
+  probeNftables,
+  raiseConntrackSettings,
+} from "#node/proxy/io.ts";
 import { defineComponent, defineComponentSlot, startedComponent } from "../../components/component.ts";
 import { filtersPublishedPorts, hasBuiltInNetwork, usesExternalServiceProxy } from "../../config/features.ts";
 import { clusterPorts } from "../../config/network/cluster-ports.ts";
@@ -74,6 +80,10 @@ export const serviceProxy = defineComponent({
     );
     for (const meter of meters.values()) stack.defer(() => meter.stop());
 
+    // The host's firewall sees the ports of the userspace proxy. Without nf_tables, the kubelet reports the problem.
+    const filters = (filtersPublishedPorts(config) && mode !== "userspace" ? cidrsOf(config.podCidr) : [])
+      .filter(({ family }) => mode === "nftables" || probeNftables(family) === undefined)
+      .map((cidr) => new PublishedPortFilter(cidr));
     const proxy = createProxy({
       world,
       services,
@@ -89,10 +99,9 @@ export const serviceProxy = defineComponent({
       // If this node's DNS is disabled, the address may belong to the Service of another DNS server.
       servedAddresses: config.disabled.has("dns") ? [] : [config.dnsAddress],
       // The kubelet's process, which applies the host's firewall to these ports, may start later.
-      beforeFirstRules(family) {
-        if (!filtersPublishedPorts(config)) return;
-        const cidr = cidrsOf(config.podCidr).find((each) => each.family === family)!;
-        new PublishedPortFilter(cidr).closeUntilApplied([...services.list()].flatMap(firewalledPortsOf));
+      beforeReplace() {
+        const ports = [...services.list()].flatMap(firewalledPortsOf);
+        for (const filter of filters) filter.closeUntilApplied("proxy", ports);
       },
       healthChecks: new HealthCheckPorts(world.log),
       reserved: { nodes, ports: clusterPorts(config), tunnelPorts: podNetworkPorts },

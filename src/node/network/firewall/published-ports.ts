@@ -6,8 +6,10 @@ import { firewallsOf, legacyFirewallOf, listBlockingFirewalls } from "./host-fir
 import { mirrorPrefix, mirrorPriority, type PortRange, portsOfFamily, type PublishedPort } from "./input-mirror.ts";
 import { mirrorTableOf } from "./nftables.ts";
 
-/** Replaces the copy of a firewall that cannot be copied. */
+/** Stands in for a copy that is not made yet, or that cannot be made. */
 const closingTable = `${mirrorPrefix}-closed`;
+/** An empty table that exists while ports are published and filtered, so that any process can tell after a reboot. */
+const appliedTable = `${mirrorPrefix}-applied`;
 const rangesMax = 200;
 
 export class PublishedPortFilter {
@@ -35,7 +37,7 @@ export class PublishedPortFilter {
     if (state === this.#settled && legacyFirewallOf(family).length === 0) return [];
     // The Service proxy opens a new port much sooner than another program can copy the rules.
     const added = ports.filter((_, index) => this.#covered?.has(unique[index]!) === false);
-    if (added.length > 0) this.#close(socket, added);
+    if (added.length > 0) socket.commit(this.#close(new NftBatch(family), "added", added));
     const problems: Diagnosis<"HostNetworkConflict">[] = [];
     const named: PortRange[][] = [];
     for (const firewall of firewallsOf(family)) {
@@ -52,7 +54,12 @@ export class PublishedPortFilter {
         });
       }
     }
-    this.#close(socket, problems.length > 0 ? ports : []);
+    const batch = new NftBatch(family);
+    if (socket.table(closingTable)) batch.deleteTable(closingTable);
+    if (problems.length > 0) this.#close(batch, "failed", ports);
+    if (ports.length > 0 && !socket.table(appliedTable)) batch.addTable(appliedTable);
+    if (ports.length === 0 && socket.table(appliedTable)) batch.deleteTable(appliedTable);
+    socket.commit(batch);
     this.#removeOrphans();
     const firewalls = named.length > 0 ? await listBlockingFirewalls(family) : [];
     this.firewall = firewalls.length > 0 ? { family, firewalls, named } : undefined;
@@ -61,24 +68,23 @@ export class PublishedPortFilter {
     return problems;
   }
 
-  /** Closes the ports until the next `apply`, in any process. */
-  closeUntilApplied(given: readonly PublishedPort[]): void {
+  /** Unless the kernel has the result of an `apply`, closes the ports until the next one, in any process. */
+  closeUntilApplied(caller: "proxy" | "kubelet", given: readonly PublishedPort[]): void {
+    const { family } = this.#clusterCidr;
     const ports = portsOfFamily({ clusterCidr: this.#clusterCidr, ports: given });
     if (ports.length === 0) return;
-    using socket = new NftSocket(this.#clusterCidr.family);
-    if (socket.table(closingTable) === undefined) this.#close(socket, ports);
+    using socket = new NftSocket(family);
+    if (!socket.table(appliedTable)) socket.commit(this.#close(new NftBatch(family), caller, ports));
   }
 
-  #close(socket: NftSocket, ports: readonly PublishedPort[]): void {
-    if (ports.length === 0 && socket.table(closingTable) === undefined) return;
-    const batch = new NftBatch(this.#clusterCidr.family).addTable(closingTable).deleteTable(closingTable);
+  #close(batch: NftBatch, chain: string, ports: readonly PublishedPort[]): NftBatch {
     const { first } = nft.registers;
-    if (ports.length > 0)
-      batch
-        .addTable(closingTable)
-        .addChain(closingTable, "gate", { type: "filter", hook: "prerouting", priority: mirrorPriority });
+    batch
+      .addTable(closingTable)
+      .addChain(closingTable, chain, { type: "filter", hook: "prerouting", priority: mirrorPriority })
+      .flushChain(closingTable, chain);
     for (const { protocol, number, address } of ports)
-      batch.addRule(closingTable, "gate", [
+      batch.addRule(closingTable, chain, [
         ...nft.connectionIs("state", nft.ctState.new, first),
         ...nft.inNetwork("source", "!=", this.#clusterCidr),
         ...nft.isLocalAddress("source", "!=", first),
@@ -88,7 +94,7 @@ export class PublishedPortFilter {
         ...nft.isForPort(protocol as "tcp", number, first),
         nft.verdict({ type: "drop" }),
       ]);
-    socket.commit(batch);
+    return batch;
   }
 
   /** Deletes the copies of tables that are gone, or that have no base chain any more. */

@@ -92,10 +92,6 @@ export class NftDataplane implements Dataplane {
     this.#forget(staleUdpFlows(changes));
   }
 
-  hasRules(): boolean {
-    return this.#tables().length > 0;
-  }
-
   async isIntact(): Promise<boolean> {
     const generation = this.#nft.generation();
     if (generation === this.#generation) return true;
