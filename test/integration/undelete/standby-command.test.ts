@@ -1,5 +1,5 @@
 /** Which claims `agent volume restore --standby` fails over. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { resourceReferences as resources } from "#api/client/index.ts";
 import { isNodeReady, localVolumeNodeOf } from "#api/index.ts";
 import { volumeReplications } from "#features/replication/api/index.ts";
@@ -91,4 +91,33 @@ test("it says that it has not compared the copy of a former standby that is down
   expect(await site.must("volume restore db -n shop --standby --force --dry-run")).toContain(
     `The former standby ${former} may have a newer copy, which cannot be read now.`,
   );
+});
+
+test("it takes the copy of a former standby, once that is started as the status says", async () => {
+  await using site = await startSite({ workers: 4 });
+  const { cluster, client } = site;
+  await site.fill("shop", claimOf("db", "replicated"), "only copy");
+  await cluster.clock.advance("1m");
+  const { metadata, spec, status } = (await client.list(volumeReplications, {})).items[0]!;
+  const key = { name: metadata.name };
+  const holder = status!.standby!;
+  const [standby, formerStandby] = ["m2", "m3", "m4", "m5"].filter((each) => ![spec.nodeName, holder].includes(each));
+  for (const each of [holder, spec.nodeName]) cluster.node(each).kill();
+  await site.until(async () => (await client.get(volumeReplications, key)).status!.phase === "Waiting");
+  const patch = { status: { standby, formerStandby, otherFormerStandbys: [holder], copyTime: null } };
+  await client.patch(volumeReplications, key, patch, { type: "merge", subresource: "status" });
+  async function advice() {
+    // The command compares the cluster's times with the machine's.
+    using _now = spyOn(Date, "now").mockImplementation(() => cluster.clock.now());
+    return /former\s+standby.*?start\s+it\s+first/s.exec((await site.run("status")).out)?.[0];
+  }
+  await cluster.clock.advance("2m");
+  expect(await advice()).toContain(holder);
+
+  cluster.node(holder).start();
+  await cluster.clock.advance("1m");
+  expect(await advice()).toBeUndefined();
+  await site.must("volume restore db -n shop --standby --force --yes");
+  expect((await site.volumes()).map(localVolumeNodeOf)).toEqual([holder]);
+  expect(site.hasOnDisk("only copy", holder)).toBe(true);
 });
