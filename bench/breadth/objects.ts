@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { cachedTool } from "#scripts/tools.ts";
 import { launchBrowser } from "#test/support/browser.ts";
 import { crdOf } from "../in-use/crds.ts";
-import { bothClients, listOf, times } from "./manifests.ts";
+import { bothClients, listOf, times, until } from "./manifests.ts";
 import type { Stage } from "./stage.ts";
 
 const newNamespace = "kubectl create namespace $RUN; echo $RUN > namespace";
@@ -66,9 +66,16 @@ async function timeSecrets(stage: Stage): Promise<void> {
   }
 }
 
+/**
+ * `wait` takes a tenth of a second for each object, however fast the server is, so this waits only for the last.
+ * It fails if upstream has not set any condition yet.
+ */
+const establish = (file: string): string =>
+  `last=$(kubectl create -f ${file} -o name | tail -1); ${until("kubectl wait --for=condition=Established $last")}`;
+
 async function timeCustomResources(stage: Stage): Promise<void> {
   stage.write("crd.json", orders);
-  await stage.run("kubectl create -f crd.json; kubectl wait --for=condition=Established -f crd.json");
+  await stage.run(establish("crd.json"));
   const orderOf = (index: number, itemCount: number) => {
     const items = times(itemCount, (weight) => ({ weight, name: stage.inputs.bytes(`${index} ${weight}`, 6).toHex() }));
     return { apiVersion: "example.com/v1", kind: "Order", metadata: { name: `o${index}` }, spec: { min: 1, items } };
@@ -96,8 +103,7 @@ async function timeCustomResources(stage: Stage): Promise<void> {
     const next = () => ({ apiVersion: orders.apiVersion, kind: orders.kind, ...crdOf(created++) });
     await stage.time("create CRDs", size, {
       before: async () => stage.write("crds.json", listOf(times(size.count, next))),
-      // `wait` takes a tenth of a second for each object, however fast the server is.
-      clients: { kubectl: "kubectl wait --for=condition=Established $(kubectl create -f crds.json -o name | tail -1)" },
+      clients: { kubectl: establish("crds.json") },
     });
     await stage.time("explain, with an empty cache", size, {
       before: "rm -rf .kube .cache",
