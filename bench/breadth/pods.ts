@@ -113,13 +113,15 @@ export async function timeImages(stage: Stage): Promise<void> {
 
 /** One node runs at most 250 pods. */
 export async function timeCompose(stage: Stage): Promise<void> {
-  const command = stage.turn.system === "docker" ? "docker-compose" : "agent compose";
+  // After many removals at once, Docker may still count endpoints on the network, and then `down` fails.
+  const [command, remove] =
+    stage.turn.system === "docker" ? ["docker-compose", "rm --stop --force"] : ["agent compose", "down"];
   for (const size of stage.sizes("services", 2, 200 / Math.max(1, stage.turn.scale))) {
     const service = { image: workloadImage, restart: "always", stop_grace_period: "0s" };
     stage.write("compose.yaml", { services: Object.fromEntries(times(size.count, (index) => [`s${index}`, service])) });
     await stage.time("compose up", size, {
       clients: { compose: `${command} -p $RUN up --wait` },
-      after: `(($(${command} -p $RUN ps -q | wc -l) == ${size.count})); ${command} -p $RUN down`,
+      after: `(($(${command} -p $RUN ps -q | wc -l) == ${size.count})); ${command} -p $RUN ${remove}`,
     });
   }
 }
