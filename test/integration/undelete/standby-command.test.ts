@@ -108,7 +108,7 @@ test("it takes the copy of a former standby, once that is started as the status 
   await client.patch(volumeReplications, key, patch, { type: "merge", subresource: "status" });
   async function advice() {
     // The command compares the cluster's times with the machine's.
-    using _now = spyOn(Date, "now").mockImplementation(() => cluster.clock.now());
+    using _now = spyOn(Date, "now").mockImplementation(() => cluster.clock.now().getTime());
     return /former\s+standby.*?start\s+it\s+first/s.exec((await site.run("status")).out)?.[0];
   }
   await cluster.clock.advance("2m");
