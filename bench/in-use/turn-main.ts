@@ -24,10 +24,11 @@ const [directory = "", input = ""] = process.argv.slice(2);
 const run = JSON.parse(input) as InUseRun;
 
 // A watch fails outside of any promise, and the measurement would go on with a smaller load.
-process.on("uncaughtException", (error) => {
-  console.error(error);
-  process.exit(1);
-});
+for (const event of ["uncaughtException", "unhandledRejection"])
+  process.on(event, (error: unknown) => {
+    console.error(error);
+    process.exit(1);
+  });
 
 await setUpNamespaces(directory);
 // Both systems keep their state in /var/lib, and the containers' logs in /var/log, which is not counted.

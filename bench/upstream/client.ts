@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { parseYamlDocuments } from "#api/index.ts";
+import { eventually } from "#test/support/eventually.ts";
 
 export interface Kubeconfig {
   readonly clusters: readonly [{ readonly cluster: Readonly<Record<string, string>> }];
@@ -68,7 +69,7 @@ export class Client implements Disposable {
   async watch(path: string, onEvent: (line: string) => void): Promise<Disposable> {
     let last = (await this.send("GET", `${path}?limit=1`)).toString();
     let stream: ClientHttp2Stream;
-    const open = () => {
+    const open = (): Promise<true> => {
       const [, version] = /"resourceVersion":"(\d+)"/.exec(last) ?? [];
       if (version === undefined) throw new Error(`watch ${path}: ${last}`);
       let rest = "";
@@ -81,12 +82,11 @@ export class Client implements Disposable {
         for (const line of lines) if (line !== "") onEvent((last = line));
       });
       // The server closes the watch if the client falls behind. Resume it, as an informer would.
-      stream.on("end", () => {
-        if (!this.#session.destroyed) void open();
-      });
+      // Upstream answers 429 while it rebuilds the cache of a custom resource.
+      stream.on("end", () => void eventually(`${path} is watched`, async () => this.#session.destroyed || open()));
       return new Promise((resolve, reject) => {
         stream.on("error", reject).on("response", ({ ":status": status }) => {
-          if (status === 200) resolve(undefined);
+          if (status === 200) resolve(true);
           else stream.removeAllListeners("end").destroy(new Error(`watch ${path}: ${status}`));
         });
       });
