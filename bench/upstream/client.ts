@@ -69,9 +69,12 @@ export class Client implements Disposable {
   async watch(path: string, onEvent: (line: string) => void): Promise<Disposable> {
     let last = (await this.send("GET", `${path}?limit=1`)).toString();
     let stream: ClientHttp2Stream;
-    const open = (): Promise<true> => {
+    const lastVersion = (): string => {
       const [, version] = /"resourceVersion":"(\d+)"/.exec(last) ?? [];
       if (version === undefined) throw new Error(`watch ${path}: ${last}`);
+      return version;
+    };
+    const open = (version: string): Promise<true> => {
       let rest = "";
       stream = this.#session.request({
         ":path": `${path}?watch=1&timeoutSeconds=${watchSeconds}&resourceVersion=${version}`,
@@ -82,8 +85,12 @@ export class Client implements Disposable {
         for (const line of lines) if (line !== "") onEvent((last = line));
       });
       // The server closes the watch if the client falls behind. Resume it, as an informer would.
-      // Upstream answers 429 while it rebuilds the cache of a custom resource.
-      stream.on("end", () => void eventually(`${path} is watched`, async () => this.#session.destroyed || open()));
+      stream.on("end", () => {
+        if (this.#session.destroyed) return;
+        const next = lastVersion();
+        // Upstream answers 429 while it rebuilds the cache of a custom resource.
+        void eventually(`${path} is watched`, async () => this.#session.destroyed || open(next));
+      });
       return new Promise((resolve, reject) => {
         stream.on("error", reject).on("response", ({ ":status": status }) => {
           if (status === 200) resolve(true);
@@ -91,7 +98,7 @@ export class Client implements Disposable {
         });
       });
     };
-    await open();
+    await open(lastVersion());
     return { [Symbol.dispose]: () => stream.removeAllListeners("end").destroy() };
   }
 
