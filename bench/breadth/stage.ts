@@ -84,7 +84,12 @@ export class Stage {
 
   /** Returns the small size and the scaled large one. */
   sizes(unit: string, small: number, large: number): readonly Size[] {
-    const sizeOf = (count: number, rounds: number): Size => ({ count, rounds, input: `${formatValue(count)} ${unit}` });
+    const singular = unit.replace(/^(\w+)s$/, "$1");
+    const sizeOf = (count: number, rounds: number): Size => ({
+      count,
+      rounds,
+      input: `${formatValue(count)} ${count === 1 ? singular : unit}`,
+    });
     const scaled = Math.ceil(large * this.turn.scale);
     return [sizeOf(small, smallRounds), ...(scaled > small ? [sizeOf(scaled, 1)] : [])];
   }
