@@ -1,13 +1,14 @@
 /** The ports of a Compose file follow the host's firewall, and keep their clients' addresses. */
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
+import { joinHostPort } from "#lib/base/index.ts";
 import { gatewayAddress, NetworkSegment } from "#lab/chaos/segment.ts";
 import { skipReason } from "../e2e/harness.ts";
 import { busyboxImage, importBusybox } from "../e2e/images.ts";
 import { descendants } from "../e2e/node-inspection.ts";
 import { run } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
-import { cannotRun } from "../support/skip.ts";
+import { cannotRun, noIpv6 } from "../support/skip.ts";
 import { testDirectory } from "../support/test-directory.ts";
 import {
   overlayHostConfig,
@@ -41,7 +42,7 @@ async function up(host: Host, services: object): Promise<string> {
 
 const curl = (address: string, port: number | string) => [
   ...["curl", "--silent", "--noproxy", "*", "--max-time", "1"],
-  `http://${address}:${port}/cgi-bin/who`,
+  `http://${joinHostPort(address, Number(port))}/cgi-bin/who`,
 ];
 const clientSeenAt = async (host: Host, port: number | string) => (await run(curl(host.address, port))).stdout.trim();
 const untilSeen = (host: Host, port: number | string, client: string) =>
@@ -68,6 +69,7 @@ table inet filter {
   chain input {
     type filter hook input priority 0; policy drop;
     ct state vmap { established : accept, related : accept, invalid : drop }; iif lo accept; jump services;
+    icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept;
   }
 }
 END`,
@@ -88,6 +90,17 @@ async function startBehindFirewall(host: Host, ports: string[]): Promise<void> {
   await importBusybox(host.node);
   await up(host, { web: serviceWith(ports, { "x-kubun": { all_nodes: true } }) });
   await untilSeen(host, 7000, gatewayAddress);
+}
+
+/** Stands in for a reboot, which would stop the pod too and so hide an open port. */
+async function whileKubeletIsPaused(host: Host, action: () => Promise<void>): Promise<void> {
+  const { pid } = descendants(host.node.agent!.pid).find(({ command }) => /\bkubelet\b/.test(command))!;
+  process.kill(pid, "SIGSTOP");
+  try {
+    await action();
+  } finally {
+    process.kill(pid, "SIGCONT");
+  }
 }
 
 const deleteTables = (pattern: string) => `nft list tables | grep '${pattern}' | sed 's/^/delete /' | nft -f -`;
@@ -172,18 +185,40 @@ describe.skipIf(cannotRun(skipReason))("a published port", () => {
     host.flags.push("--proxy-mode", mode);
     await startBehindFirewall(host, ["7000:80", "8080:80"]);
 
-    // A reboot would stop the pod too, which would hide an open port.
-    const { pid } = descendants(host.node.agent!.pid).find(({ command }) => /\bkubelet\b/.test(command))!;
-    process.kill(pid, "SIGSTOP");
-    try {
+    await whileKubeletIsPaused(host, async () => {
       await host.sh(`${loseCopies}; ${lose}`);
       await eventually("the Service rules", () => host.sh(check), 60_000);
       expect(await clientSeenAt(host, 8080)).toBe("");
-    } finally {
-      process.kill(pid, "SIGCONT");
-    }
+    });
     await eventually("an answer", () => clientSeenAt(host, 7000));
     expect(await clientSeenAt(host, 8080)).toBe("");
+  });
+
+  test.skipIf(cannotRun(noIpv6))("follows the firewall over IPv6, also after a reboot", async () => {
+    using segment = new NetworkSegment(1, { families: ["IPv6"] });
+    await using host = new Host(segment.machines[0]!, ["--pod-cidr", "fd00:42::/56", "--bind", "::"]);
+    await host.sh(firewalls["nftables, which filters only input"]!.enable as string);
+    await host.node.start();
+    await importBusybox(host.node);
+    const command = ["sh", "-c", script.replace("0.0.0.0:", "")];
+    await up(host, { web: serviceWith(["7000:80", "8080:80", "81:80"], { command }) });
+    const answering = async () => {
+      const ports = [7000, 8080, 81];
+      const answers = await Promise.all(ports.map((port) => clientSeenAt(host, port)));
+      return ports.filter((_, index) => answers[index]);
+    };
+    await eventually("an answer", () => clientSeenAt(host, 7000));
+    expect(await answering()).toEqual([7000]);
+
+    await whileKubeletIsPaused(host, async () => {
+      await host.sh(`${loseCopies}; ${deleteTables("kubun-services")}`);
+      await eventually("the Service rules", () => host.sh("nft list tables | grep kubun-services"), 60_000);
+      expect(await clientSeenAt(host, 8080)).toBe("");
+    });
+    await eventually("an answer", () => clientSeenAt(host, 7000));
+    expect(await answering()).toEqual([7000]);
+    await host.sh("nft add rule inet filter services tcp dport '{ 81, 8080 }' accept");
+    await eventually("all ports to answer", async () => (await answering()).length === 3, 30_000);
   });
 
   test("of a pod is closed after a reboot while the firewall's rules are being copied", async () => {
