@@ -14,6 +14,7 @@ function setUp() {
     world,
     readDestinations() {
       if (!link.canRead) throw new Error("EPERM");
+      if (changes.at(-1) === "m2") return [];
       return link.destinations.length > 256 ? "overflow" : link.destinations.map((each) => parseIp(each)!);
     },
     openPinger(address) {
@@ -57,8 +58,20 @@ test.each(["10.42.1.7", "fd00:42:0:1::7"])("ejects an unresponsive peer at %s un
   link.loss = 0;
   expect(await msUntilChange()).toBeLessThanOrEqual(3_000);
   expect(changes).toEqual(["m2", ""]);
-  await world.advance(1_000);
+  await world.advance(5_000);
   expect(link.pingers).toBe(0);
+});
+
+test.each([0, 500, 1_000, 1_500, 2_000])("ejects a peer that fails again %d ms after it returned", async (upMs) => {
+  const { world, link, msUntilChange } = setUp();
+  await world.advance(3_000);
+  link.loss = 1;
+  await world.advance(9_000);
+  link.loss = 0;
+  await msUntilChange();
+  await world.advance(upMs);
+  link.loss = 1;
+  expect(await msUntilChange()).toBeLessThanOrEqual(750);
 });
 
 test.each([
@@ -107,6 +120,7 @@ test("a flapping peer is ejected for longer each time, until it has been healthy
   const flap = async () => {
     link.loss = 1;
     await msUntilChange();
+    await world.advance(6_000);
     link.loss = 0;
     return Math.round((await msUntilChange()) / 500) / 2;
   };

@@ -61,7 +61,7 @@ export class OutlierDetector {
   readonly #owners = new Map<string, string>();
   /** The prefix lengths of all pod CIDRs so far, by IP family. */
   readonly #prefixLengths = { IPv4: new Set<number>(), IPv6: new Set<number>() };
-  /** The peers that received traffic in each of the last samples. */
+  /** The peers that received traffic, or were ejected, in each of the last samples. */
   #samples: readonly ReadonlySet<string>[] = [];
   readonly #watches = new Map<string, Watch>();
   #ejected: ReadonlySet<string> = new Set();
@@ -117,7 +117,8 @@ export class OutlierDetector {
         destinations === "overflow"
           ? [...this.#peers.keys()].filter((name) => this.#peers.get(name)!.isReady)
           : destinations.flatMap((address) => this.#ownerOf(address) ?? []);
-      this.#samples = [new Set(names), ...this.#samples].slice(0, trafficSamples.window);
+      // Otherwise, a peer that returns would lose its watch, and with it its probation, before traffic resumes.
+      this.#samples = [this.#ejected.union(new Set(names)), ...this.#samples].slice(0, trafficSamples.window);
       this.#updateWatches(names);
       this.#failure = undefined;
     } catch (error) {
