@@ -18,6 +18,7 @@ import {
   startApplication,
   startClients,
   failoverTimeoutMs,
+  untilAllPodsAnswer,
 } from "./failover/setup.ts";
 import { reexecInNetworkNamespace } from "./support/agent.ts";
 import { isJsonOutput, numberFlag } from "./support/flags.ts";
@@ -64,10 +65,9 @@ async function measureOutage(role: "leader" | "follower" | "announcer"): Promise
     role === "follower" ? name !== leader : name === { leader, announcer }[role],
   )!;
 
-  const stop = await startClients(
-    cluster,
-    machines.find((each) => each !== victim)!,
-  );
+  const via = machines.find((each) => each !== victim)!;
+  await untilAllPodsAnswer(cluster, via);
+  const stop = await startClients(cluster, via);
   await Bun.sleep(warmUpMs);
   victim.setConnected(false);
   const cutMs = nowMs();

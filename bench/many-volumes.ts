@@ -4,13 +4,14 @@
  *
  *     bun bench/many-volumes.ts [--volumes 30] [--seconds 60] [-o json]
  *
- * Needs root and btrfs-progs. Takes about three minutes.
+ * Needs root. Takes about three minutes.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { kubeletPathOf, nodeProxyPath } from "#api/kubelet/index.ts";
 import { standbyRoutes, type StandbyState } from "#features/replication/api/index.ts";
 import { startAgentCluster } from "#lab/chaos/index.ts";
+import { ensureInstalled } from "#scripts/tools.ts";
 import { busyboxImage, busyboxTar } from "#test/e2e/images.ts";
 import { ReplicatedMachines } from "#test/e2e/power/replicated-machines.ts";
 import { eventually } from "#test/support/eventually.ts";
@@ -18,6 +19,7 @@ import { removeTestDirectories } from "#test/support/test-directory.ts";
 import { printResults, reexecInNetworkNamespace } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 
+await ensureInstalled("btrfs", "btrfs-progs");
 await reexecInNetworkNamespace();
 
 const count = numberFlag("--volumes", 30);

@@ -4,7 +4,7 @@
  *
  *     bun bench/replication.ts [--megabytes 2000] [--seconds 30] [-o json]
  *
- * Needs root and btrfs-progs. Takes about eight minutes.
+ * Needs root. Takes about eight minutes.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { standbyRoutes, type StandbyState } from "#features/replication/api/index.ts";
 import { quantile } from "#lab/bench/statistics.ts";
 import { startAgentCluster } from "#lab/chaos/index.ts";
-import { ensureTool } from "#scripts/tools.ts";
+import { ensureInstalled, ensureTool } from "#scripts/tools.ts";
 import { writeImages } from "#test/compose/images.ts";
 import { agentPath } from "#test/e2e/harness.ts";
 import { ReplicatedMachines } from "#test/e2e/power/replicated-machines.ts";
@@ -22,7 +22,7 @@ import { removeTestDirectories } from "#test/support/test-directory.ts";
 import { printResults, reexecInNetworkNamespace } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 
-await ensureTool("applications");
+await Promise.all([ensureTool("applications"), ensureInstalled("btrfs", "btrfs-progs")]);
 await reexecInNetworkNamespace();
 
 /** Each unit of pgbench's scale takes about 15 MB. */

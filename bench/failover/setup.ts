@@ -2,7 +2,7 @@
 import type { SegmentMachine } from "#lab/chaos/segment.ts";
 import { ensureTool } from "#scripts/tools.ts";
 import type { ThreeMachines } from "#test/e2e/three-machines.ts";
-import type { TrafficResult, TrafficOptions } from "#test/e2e/traffic.ts";
+import { Traffic, type TrafficResult, type TrafficOptions } from "#test/e2e/traffic.ts";
 import { eventually } from "#test/support/eventually.ts";
 
 export type TrafficPath = "clusterIp" | "nodePort" | "balancer" | "ingress";
@@ -29,6 +29,14 @@ export async function startApplication(cluster: ThreeMachines): Promise<void> {
   await cluster.first.must(["create", "ingress", "web", "--rule=/*=web:80"]);
   for (const host of [`${balancerAddress}:8080`, ...cluster.machines.map(({ address }) => address)])
     await eventually(host, async () => (await fetch(`http://${host}/`, { keepalive: false })).ok, failoverTimeoutMs);
+}
+
+/** After an outage, a node's endpoints return later than its pods. */
+export async function untilAllPodsAnswer(cluster: ThreeMachines, { address }: SegmentMachine): Promise<void> {
+  await using traffic = new Traffic({ ...client, address, port: 30080 });
+  const haveAnswered = async () =>
+    (await cluster.pods()).every(({ name }) => traffic.outcomes.some(({ pod }) => pod === name));
+  await eventually("an answer from every pod", haveAnswered, failoverTimeoutMs);
 }
 
 /** Starts a client for each entrance, through the node `via`. Returns a function that stops the clients. */
