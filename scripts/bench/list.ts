@@ -196,7 +196,7 @@ export const benchmarks: readonly Benchmark[] = [
     name: "compose",
     title: "Compared with Docker Compose",
     about:
-      "Times twenty projects that use PostgreSQL, Redis, nginx and PHP, from `up` until all services are healthy. The benchmark fails unless every probe returns the same result on both systems.",
+      "Times twenty projects that use PostgreSQL, Redis, nginx and PHP, from `up` until all services are healthy. Unlike Docker Compose, kubun watches a container without a health check for a second, so that one that exits at once fails the release. Most of the projects have such a container. The benchmark fails unless every probe returns the same result on both systems.",
     measurements: {
       "median speedup over Docker Compose": "medianLead",
     },
