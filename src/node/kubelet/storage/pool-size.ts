@@ -2,7 +2,7 @@
  * Decides how large a pool's image is. Its file system is large enough for every claim, as far as the disk has room. But
  * the disk allocates only what is in use, and some headroom. Pure.
  */
-import type { PoolImage, PoolSize } from "./storage-host.ts";
+import type { PoolImage, PoolResize, PoolSize } from "./storage-host.ts";
 
 export interface PoolDemand {
   readonly freeBytes: number;
@@ -47,20 +47,33 @@ export function planPoolSize(image: PoolImage, demand: PoolDemand): PoolSize | u
 }
 
 /** Returns the next step that returns unused blocks to the disk, or undefined if there are too few. */
-export function planPoolShrink(image: PoolImage, demand: PoolDemand): PoolSize | undefined {
+export function planPoolShrink(image: PoolImage, demand: PoolDemand): PoolResize | undefined {
   const usedBytes = image.sizeBytes - demand.freeBytes;
   const neededBytes = Math.max(poolBytesMin, roundUp(usedBytes + headroomBytes + 2 * stepBytes));
   if (image.backedBytes - neededBytes < 2 * stepBytes) return undefined;
   const backedBytes = Math.max(neededBytes, roundDown(image.backedBytes - shrinkBytesMax));
-  return { backedBytes, sizeBytes: Math.max(backedBytes, promisedSizeOf(image, demand)) };
+  return { backedBytes, sizeBytes: Math.max(backedBytes, promisedSizeOf(image, demand)), releasesBlocks: true };
+}
+
+/** A time in which the image was larger than it needs to be, and its contents hardly grew. */
+export interface SparePeriod {
+  readonly sinceMs: number;
+  readonly leastUsedBytes: number;
+}
+
+/** A pool that shrinks has little room left, so pods that are filling it start the period again. */
+export function extendSparePeriod(period: SparePeriod | undefined, usedBytes: number, nowMs: number): SparePeriod {
+  return period && usedBytes <= period.leastUsedBytes + 2 * stepBytes
+    ? { ...period, leastUsedBytes: Math.min(period.leastUsedBytes, usedBytes) }
+    : { sinceMs: nowMs, leastUsedBytes: usedBytes };
 }
 
 /** A scrub can make btrfs allocate two copies of a metadata chunk for good, each up to a tenth of the file system. */
 export const hasRoomForScrub = (image: PoolImage | undefined, roomBytes: number): boolean =>
   roomBytes >= headroomBytes + 2 * Math.min(gibibyte, (image?.sizeBytes ?? Infinity) / 10);
 
-export const isShrinking = (from: PoolSize, to: PoolSize): boolean =>
-  to.sizeBytes < from.sizeBytes || to.backedBytes < roundDown(from.backedBytes);
+export const isShrinking = (from: PoolSize, to: PoolResize): boolean =>
+  to.releasesBlocks ?? to.sizeBytes < from.sizeBytes;
 
 const promisedSizeOf = (image: PoolImage, { freeBytes, promisedBytes }: PoolDemand): number =>
   promisedBytes === 0

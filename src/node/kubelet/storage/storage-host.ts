@@ -60,7 +60,7 @@ export interface StorageHost {
   /** Never blocks. The pool must be open, as for the next four calls. */
   poolState(pool: PoolPaths): PoolState;
   /** Changes the size of a pool that is in an image. Making it smaller can move data. */
-  resizePool(pool: PoolPaths, size: PoolSize): Promise<void>;
+  resizePool(pool: PoolPaths, resize: PoolResize): Promise<void>;
   /** Mounts an image again that btrfs has made read-only. Rejects, and leaves the files readable, if it cannot. */
   remountPool(pool: PoolPaths): Promise<void>;
   /** Has btrfs verify, and if possible repair, the pool's whole file system. Returns whether all of it is readable. */
@@ -253,6 +253,11 @@ export interface PoolSize {
   readonly sizeBytes: number;
   /** The start of the image, for which the disk has allocated blocks. The rest is a hole. */
   readonly backedBytes: number;
+}
+
+export interface PoolResize extends PoolSize {
+  /** Returns the blocks beyond `backedBytes` to the disk. Until that is done, the file system is only that large. */
+  readonly releasesBlocks?: true;
 }
 
 export interface PoolImage extends PoolSize {

@@ -239,3 +239,19 @@ describe("an image", () => {
     expect([disk.sizeBytes, disk.roomBytes]).toEqual([2 * gibibyte, 50 * gibibyte]);
   });
 });
+
+test("an image does not shrink while pods fill it, because they could run out of room meanwhile", async () => {
+  const context = setUp();
+  const { world, pool, addVolume } = context;
+  const disk = withImage(context, 100 * gibibyte);
+  addVolume("db", 20 * gibibyte);
+  await pool.fit();
+  disk.backedBytes = 8 * gibibyte;
+  for (let step = 0; step < 12; step++) {
+    disk.usedBytes += gibibyte / 8;
+    await world.advance(10_000);
+  }
+  expect(disk.backedBytes).toBe(8 * gibibyte);
+  await world.advance(65_000);
+  expect(disk.backedBytes).toBe(3 * gibibyte);
+});

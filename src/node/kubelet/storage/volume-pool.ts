@@ -15,8 +15,17 @@ import {
   type PoolVolume,
 } from "./pool-problems.ts";
 import { PoolScrubber } from "./pool-scrubber.ts";
-import { hasRoomForScrub, isShrinking, planPoolShrink, planPoolSize, poolBytesMin, poolRoomOf } from "./pool-size.ts";
-import type { PoolPaths, PoolSize, PoolState } from "./storage-host.ts";
+import {
+  extendSparePeriod,
+  hasRoomForScrub,
+  isShrinking,
+  planPoolShrink,
+  planPoolSize,
+  poolBytesMin,
+  poolRoomOf,
+  type SparePeriod,
+} from "./pool-size.ts";
+import type { PoolPaths, PoolResize, PoolState } from "./storage-host.ts";
 import { VolumeLabels } from "./volume-labels.ts";
 
 export interface VolumePoolOptions {
@@ -80,8 +89,7 @@ export class VolumePool {
   #stateFailure: string | undefined;
   #growthFailure: { readonly message: string; readonly retryAtMs: number } | undefined;
   #remountFailure: { readonly message: string; readonly retryAtMs: number } | undefined;
-  /** Since when the image has been larger than it needs to be. */
-  #spareSinceMs: number | undefined;
+  #spare: SparePeriod | undefined;
   #shrinkRetryAtMs = 0;
   #resizedAtMs = -Infinity;
   #isShrinking = false;
@@ -335,7 +343,7 @@ export class VolumePool {
       const message = this.#growthFailure?.message ?? errorMessage(error);
       this.#growthFailure = { message, retryAtMs: clock.monotonicMs() + retryMs };
     }
-    if (size && size.backedBytes > state.image.backedBytes) this.#spareSinceMs = undefined;
+    if (size && size.backedBytes > state.image.backedBytes) this.#spare = undefined;
     return Boolean(size);
   }
 
@@ -346,8 +354,8 @@ export class VolumePool {
     const state = this.#observe();
     if (!state?.image || state.isReadOnly || nowMs < this.#shrinkRetryAtMs) return false;
     const size = planPoolShrink(state.image, this.#demandOf(state, 0));
-    this.#spareSinceMs = size && (this.#spareSinceMs ?? nowMs);
-    if (!size || nowMs - this.#spareSinceMs! < delayMs) return false;
+    this.#spare = size && extendSparePeriod(this.#spare, state.image.sizeBytes - state.freeBytes, nowMs);
+    if (!size || nowMs - this.#spare!.sinceMs < delayMs) return false;
     await this.#resize(size).catch((error: unknown) => {
       log.warn("failed to return the pool's free space to the disk", { error });
     });
@@ -356,7 +364,7 @@ export class VolumePool {
     return hasShrunk;
   }
 
-  async #resize(size: PoolSize): Promise<void> {
+  async #resize(size: PoolResize): Promise<void> {
     this.#isShrinking = isShrinking(this.#state!.image!, size);
     this.#backedBytes = 0;
     this.#resizedAtMs = Infinity;

@@ -71,6 +71,15 @@ describe.skipIf(cannotRun(noRoot, noBtrfs))("a pool", () => {
     timeoutMs,
   );
 
+  test("grows without shrinking first, although a pod has written since the growth was planned", async () => {
+    await pool.fit();
+    pool.stop();
+    await sh(`fallocate -l 3G ${volume}/large; fallocate -l 4G pool.img`);
+    await resizePool(pool.paths, { sizeBytes: 11 * gibibyte, backedBytes: 2 * gibibyte });
+    expect(statSync(pool.paths.image).size).toBe(11 * gibibyte);
+    expect(diskUsedBytes()).toBeGreaterThanOrEqual(4 * gibibyte);
+  });
+
   test("leaves an image alone that was put in its place while it is mounted", async () => {
     await sh("truncate -s 3G earlier.img; mv earlier.img pool.img");
     const size = { sizeBytes: 4 * gibibyte, backedBytes: 2 * gibibyte };

@@ -37,7 +37,7 @@ import {
 } from "#lib/linux/io.ts";
 import { localDirectories } from "../../storage/local-directories.ts";
 import { poolBytesMin } from "../../storage/pool-size.ts";
-import type { PoolPaths, PoolSize, PoolState, StorageHost } from "../../storage/storage-host.ts";
+import type { PoolPaths, PoolResize, PoolState, StorageHost } from "../../storage/storage-host.ts";
 import { destroySubvolume, deviceErrorsOf, fileSystemIdOf, isBtrfs, isSubvolume, uncountedBytesOf } from "./btrfs.ts";
 
 /** A discard would return the preallocated blocks to the host. */
@@ -126,7 +126,8 @@ export async function openPool({ root, image }: PoolPaths, reserves: readonly Di
 }
 
 /** A crash at any step leaves a file system that is no larger than its image. */
-export async function resizePool({ root, image }: PoolPaths, { sizeBytes, backedBytes }: PoolSize): Promise<void> {
+export async function resizePool({ root, image }: PoolPaths, resize: PoolResize): Promise<void> {
+  const { sizeBytes, backedBytes, releasesBlocks } = resize;
   const device = await loopDeviceOf(root);
   // Truncating another file to the size of this file system would destroy the one in it.
   if (Number(await run("losetup", "--noheadings", "--output", "BACK-INO", device)) !== statSync(image).ino)
@@ -138,7 +139,8 @@ export async function resizePool({ root, image }: PoolPaths, { sizeBytes, backed
   };
 
   // Only truncation returns blocks for certain: btrfs does not discard a range twice, even if it was allocated again.
-  const keptBytes = statSync(image).blocks * 512 > backedBytes + overheadBytesMax ? backedBytes : sizeBytes;
+  const truncates = releasesBlocks && statSync(image).blocks * 512 > backedBytes + overheadBytesMax;
+  const keptBytes = truncates ? backedBytes : sizeBytes;
   if (keptBytes < fileSystemBytes()) await shrinkFileSystem(root, keptBytes);
   if (keptBytes < statSync(image).size) {
     await run("btrfs", "filesystem", "sync", root);
