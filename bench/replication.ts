@@ -4,7 +4,7 @@
  *
  *     bun bench/replication.ts [--megabytes 2000] [--seconds 30] [-o json]
  *
- * Needs root. Takes about eight minutes.
+ * Needs root. Takes about ten minutes.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -29,6 +29,8 @@ await reexecInNetworkNamespace();
 const scale = Math.ceil(numberFlag("--megabytes", 2000) / 15);
 const seconds = numberFlag("--seconds", 30);
 const lightTransactionsPerSecond = 20;
+/** After the database is filled, the pools move its blocks once, to return their spare space. */
+const settleSeconds = 150;
 
 await using stack = new AsyncDisposableStack();
 stack.defer(removeTestDirectories);
@@ -83,9 +85,12 @@ async function measure(storageClass: string) {
   await machines.untilCopied();
 
   console.error(`${storageClass}: light load`);
+  const loadLightly = (duration: number) =>
+    exec(`pgbench --no-vacuum --rate=${lightTransactionsPerSecond} --time=${duration} postgres`);
+  if (storageClass === "replicated") await loadLightly(settleSeconds);
   const writtenBytes = () => machines.agents.reduce((sum, { disk }) => sum + disk!.writtenBytes, 0);
   const beforeBytes = writtenBytes();
-  const light = exec(`pgbench --no-vacuum --rate=${lightTransactionsPerSecond} --time=${2 * seconds} postgres`);
+  const light = loadLightly(2 * seconds);
   const cycleMs = storageClass === "replicated" ? await cycleTimesDuring(light) : [];
   await light;
   const megabytesPerMinute = (writtenBytes() - beforeBytes) / 1e6 / (seconds / 30);
