@@ -12,12 +12,18 @@ export async function readRunConditions(): Promise<RunConditions> {
   return {
     commit: await readCommit(),
     cores: cpus().length,
-    cpu: cpus()[0]!.model.trim(),
+    cpu: readCpuName(),
     memoryGiB: Math.round(totalmem() / 2 ** 30),
     kernel: release().split("-")[0],
     load: await measureLoad(),
     date: new Date().toISOString().slice(0, 10),
   };
+}
+
+/** Virtual machines give the same name to CPUs of different generations. Only x86 has a family. */
+function readCpuName(): string {
+  const [, family, model] = /^cpu family\s*: (\d+)\nmodel\s*: (\d+)/m.exec(readFileSync("/proc/cpuinfo", "utf8")) ?? [];
+  return cpus()[0]!.model.trim() + (family ? ` (family ${family}, model ${model})` : "");
 }
 
 /** Ignores changes to documents and recorded results, because every recording changes them. */
