@@ -3,13 +3,13 @@
  *
  *     bun bench/sites.ts [--idle-seconds 300] [-o json]
  */
-import { ensureTool } from "#scripts/tools.ts";
+import { ensureInstalled, ensureTool } from "#scripts/tools.ts";
 import type { Host } from "#test/hosts/host.ts";
 import { reexecInNetworkNamespace, printResults } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 
 process.env.KUBUN_KUBECTL ??= await ensureTool("kubectl");
-await ensureTool("busybox");
+await Promise.all([ensureTool("busybox"), ensureInstalled("nft", "nftables")]);
 await reexecInNetworkNamespace();
 // The test support module reads the kubectl path on import.
 const { Sites } = await import("#test/hosts/sites.ts");
