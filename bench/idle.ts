@@ -8,6 +8,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { formatTable } from "#cli/output/table.ts";
 import { run } from "#scripts/run.ts";
+import { ensureInstalled } from "#scripts/tools.ts";
 import { anonymousMegabytes, cpuSeconds, reexecInNetworkNamespace, processTreeOf } from "./support/agent.ts";
 import { isJsonOutput, numberFlag, selectedNames } from "./support/flags.ts";
 import {
@@ -17,6 +18,7 @@ import {
   writtenBytes,
 } from "./support/routed-cluster.ts";
 
+await ensureInstalled("strace", "strace");
 await reexecInNetworkNamespace();
 /** Compaction begins after five minutes, and the metrics history is written every ten. */
 const minutes = numberFlag("--minutes", 20);
