@@ -236,7 +236,7 @@ export const benchmarks: readonly Benchmark[] = [
       "requests sent": "requests",
     },
     goals: [
-      { title: "speedup over 6773f193d", metric: ["lead"], atLeast: 1 },
+      { title: "speedup over `6773f193d`", metric: ["lead"], atLeast: 1 },
       { title: "slowest rollback, ms", metric: ["rollbackMaxMs"], atMost: 2000 },
       { title: "failed requests", metric: ["failedRequests"], atMost: 0 },
       { title: "pods replaced by an unchanged `up`", metric: ["podsReplacedByUnchangedUp"], atMost: 0 },
@@ -248,7 +248,7 @@ export const benchmarks: readonly Benchmark[] = [
     about:
       "Times `agent compose up -d` for 20 services through a relay that adds 100 ms to each round trip: the first one, one that changes every service, and one that changes nothing. The baseline is a bytecode build of `6773f193d`, whose client carries out the deployment itself.",
     goals: ["first", "changed", "unchanged"].map((up) => ({
-      title: `${up} \`up\`, speedup over 6773f193d`,
+      title: `${up} \`up\`, speedup over \`6773f193d\``,
       metric: ["rows", { up }, "lead"],
       atLeast: 2,
     })),
