@@ -29,8 +29,8 @@ await reexecInNetworkNamespace();
 const scale = Math.ceil(numberFlag("--megabytes", 2000) / 15);
 const seconds = numberFlag("--seconds", 30);
 const lightTransactionsPerSecond = 20;
-/** After the database is filled, the pools move its blocks once, to return their spare space. */
-const settleSeconds = 150;
+/** After the bulk load, the pools shrink once, which relocates the database. */
+const warmUpSeconds = 150;
 
 await using stack = new AsyncDisposableStack();
 stack.defer(removeTestDirectories);
@@ -87,7 +87,7 @@ async function measure(storageClass: string) {
   console.error(`${storageClass}: light load`);
   const loadLightly = (duration: number) =>
     exec(`pgbench --no-vacuum --rate=${lightTransactionsPerSecond} --time=${duration} postgres`);
-  if (storageClass === "replicated") await loadLightly(settleSeconds);
+  if (storageClass === "replicated") await loadLightly(warmUpSeconds);
   const writtenBytes = () => machines.agents.reduce((sum, { disk }) => sum + disk!.writtenBytes, 0);
   const beforeBytes = writtenBytes();
   const light = loadLightly(2 * seconds);

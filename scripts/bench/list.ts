@@ -348,7 +348,7 @@ export const benchmarks: readonly Benchmark[] = [
     title: "PostgreSQL on a replicated volume",
     about:
       "pgbench runs on a 2 GB database, first on a local volume and then on a replicated one. The light load is 20 transactions a " +
-      "second, and its disk writes include those of all three servers. It is measured once the pools have returned the space that filling took, which writes about 3 GB. The servers share one disk and two cores.",
+      "second, and its disk writes include those of all three servers. A warm-up excludes the one shrink of the pools after the bulk load, which can rewrite the whole database. The servers share one disk and two cores.",
     measurements: {
       "transactions a second, local": "localTps",
       "transactions a second, replicated": "replicatedTps",

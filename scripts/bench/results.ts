@@ -30,7 +30,7 @@ export type BenchmarkRecords = Readonly<Partial<Record<string, BenchmarkRecord>>
 const introduction = `# Benchmark results
 
 These are the latest recorded results, and each names its commit and machine. That machine also ran the client, and was otherwise
-idle, except that the benchmarks of an idle cluster, of monitoring and of a remote worker ran at the same time. The machines are
+idle, except that the benchmarks of an idle cluster, of monitoring and of a remote worker may run at the same time. The machines are
 virtual, and differ up to fourfold in speed, so compare figures only within one section. A **goal** is a
 target that kubun sets for itself; [some are missed](#missed-goals). The raw figures are in [results.json](results.json).
 
