@@ -137,6 +137,20 @@ for (const browser of ["chromium", "firefox"] as const)
       if (browser === "chromium") await inspect(page, "delete-partly-known", 800);
     });
 
+    test("a read survives a health check that times out once", async () => {
+      await setValue("patient", "a");
+      const page = await site.open("objects/configmaps/default/patient");
+      const toHang = ["/secrets", "/readyz"];
+      site.intercept = ({ url }) => {
+        if (toHang.length === 0 || !url.endsWith(toHang[0])) return undefined;
+        toHang.shift();
+        return new Promise(() => {});
+      };
+      await press(page, "Delete");
+      expect(await page.getByRole("dialog").textContent()).toBe("Delete the ConfigMap patient?CancelDelete");
+      expect(toHang).toEqual([]);
+    });
+
     test("a deletion warns of owned objects if the kinds are unknown", async () => {
       site.intercept = ({ url }) => (/\/apis?$/.test(url) ? refusal(500) : undefined);
       const page = await site.open("objects/deployments.apps/default/web");

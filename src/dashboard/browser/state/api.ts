@@ -41,20 +41,35 @@ export async function request(path: string, options: RequestOptions = {}): Promi
   throw new ApiError({ metadata: {}, message: `HTTP ${response.status}`, ...status, code: response.status });
 }
 
-const unanswered = new Set<AbortController>();
+const unanswered = new Set<(isServerReady: Promise<boolean>) => void>();
 
-/** Ends the reads that wait for an answer. They would keep the browser's six connections, and block all others. */
-export function interruptReads(): void {
-  for (const each of unanswered) each.abort(new TypeError("the server has not answered"));
+/**
+ * Ends the reads that wait for an answer. They would keep the browser's six connections, and block all others. If the
+ * server turns out to be ready, they are sent again, so that a slow moment does not fail an operation halfway.
+ */
+export function interruptReads(isServerReady: Promise<boolean>): void {
+  for (const interrupt of unanswered) interrupt(isServerReady);
 }
 
+/** Reads that always hang must give up their connections in the end. */
+const attemptsMax = 3;
+
 async function fetchInterruptibly(path: string, init: RequestInit, ended: AbortSignal | undefined): Promise<Response> {
-  const own = new AbortController();
-  if (init.method === "GET" || path.includes("/selfsubjectaccessreviews")) unanswered.add(own);
-  try {
-    return await dashboardHost.fetch(path, { ...init, signal: AbortSignal.any([own.signal, ended ?? own.signal]) });
-  } finally {
-    unanswered.delete(own);
+  for (let attempt = 1; ; attempt++) {
+    const own = new AbortController();
+    let mayRepeat = Promise.resolve(false);
+    const interrupt = (isServerReady: Promise<boolean>) => {
+      mayRepeat = isServerReady;
+      own.abort(new TypeError("the server has not answered"));
+    };
+    if (init.method === "GET" || path.includes("/selfsubjectaccessreviews")) unanswered.add(interrupt);
+    try {
+      return await dashboardHost.fetch(path, { ...init, signal: AbortSignal.any([own.signal, ended ?? own.signal]) });
+    } catch (error) {
+      if (attempt === attemptsMax || !(await mayRepeat)) throw error;
+    } finally {
+      unanswered.delete(interrupt);
+    }
   }
 }
 

@@ -30,8 +30,10 @@ const passes = (path: string): Promise<boolean> =>
 
 async function diagnose(): Promise<Outage["type"] | undefined> {
   if (await passes("/readyz")) return undefined;
-  interruptReads();
+  const readiness = Promise.withResolvers<boolean>();
+  interruptReads(readiness.promise);
   const [isReady, isAlive] = await Promise.all([passes("/readyz"), passes("/livez")]);
+  readiness.resolve(isReady);
   return isReady ? undefined : isAlive ? "noQuorum" : "unreachable";
 }
 
@@ -42,7 +44,7 @@ export async function watchConnection(): Promise<never> {
     if (type === undefined) sinceMs = clock.now();
     if (type === outage.peek()?.type) continue;
     outage.value = type && { type, sinceMs };
-    interruptReads();
+    interruptReads(Promise.resolve(type === undefined));
     watches.abort();
     watches = new AbortController();
   }
