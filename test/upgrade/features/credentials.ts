@@ -84,8 +84,10 @@ export const users = defineFeature({
   since: "3df04795",
   storedIn: "snapshot",
   async create(site) {
-    const kept = await site.agent("user add kim --role view");
-    const revoked = await site.agent("user add lee --role view");
+    // With the node's own kubeconfig, the new ones would name whichever server answers. A restore keeps only the first.
+    const remote = site.write(await site.onNode("kubeconfig"));
+    const kept = await site.agent("user add kim --role view --kubeconfig", remote);
+    const revoked = await site.agent("user add lee --role view --kubeconfig", remote);
     await site.agent("user revoke lee");
     return { kept, revoked };
   },
