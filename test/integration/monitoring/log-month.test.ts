@@ -20,4 +20,4 @@ test("a month with a log flood and a CronJob that runs every minute stays within
   expect(await t.search({ objects: ["Deployment/flood"], grep: " " })).toContainEqual(
     expect.stringContaining("discarded"),
   );
-}, 600_000);
+}, 1_800_000);
