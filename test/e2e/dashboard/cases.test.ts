@@ -142,7 +142,7 @@ for (const browser of ["chromium", "firefox"] as const)
       const page = await site.open("objects/configmaps/default/patient");
       const toHang = ["/secrets", "/readyz"];
       site.intercept = ({ url }) => {
-        if (toHang.length === 0 || !url.endsWith(toHang[0])) return undefined;
+        if (toHang.length === 0 || !url.endsWith(toHang[0]!)) return undefined;
         toHang.shift();
         return new Promise(() => {});
       };
