@@ -144,6 +144,7 @@ for (const browser of ["chromium", "firefox"] as const)
 
     test("sends each action once after a double click, and asks before Escape discards a dialog's text", async () => {
       const page = await site.open("");
+      await site.loadScripts(page);
       const questions = listenToQuestions(page);
       const writes: string[] = [];
       site.intercept = (request) =>
@@ -178,6 +179,7 @@ for (const browser of ["chromium", "firefox"] as const)
       const page = await site.open("", { user: "viewer" });
       await page.getByText("Some checks were skipped").waitFor();
       expect(page.url()).toEndWith("?namespace=default");
+      await site.loadScripts(page);
       const writes: string[] = [];
       site.intercept = (request): undefined => {
         if (isWrite(request)) writes.push(request.url);

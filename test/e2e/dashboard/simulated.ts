@@ -11,7 +11,7 @@ interface Stream {
 export async function serveDashboard(
   cluster: Cluster,
   intercept?: (request: Request) => Response | Promise<Response> | undefined,
-): Promise<{ readonly url: string } & AsyncDisposable> {
+): Promise<{ readonly url: string; readonly scripts: readonly string[] } & AsyncDisposable> {
   const { files, contentSecurityPolicy } = await buildDashboard();
   const server = Bun.serve<Stream>({
     hostname: "127.0.0.1",
@@ -54,5 +54,7 @@ export async function serveDashboard(
       close: (socket) => socket.data.ending.abort(),
     },
   });
-  return { url: `${server.url.href}ui/`, [Symbol.asyncDispose]: () => server.stop(true) };
+  const url = `${server.url.href}ui/`;
+  const scripts = [...files.keys()].filter((name) => name.endsWith(".js")).map((name) => url + name);
+  return { url, scripts, [Symbol.asyncDispose]: () => server.stop(true) };
 }

@@ -3,7 +3,7 @@ import { afterAll, afterEach, beforeAll, expect } from "bun:test";
 import type { BrowserContextOptions } from "playwright-core";
 import { type Cluster, type Image, startCluster } from "#cmd/library/node.ts";
 import { cachedCondaBinary, cachedTool } from "#scripts/tools.ts";
-import { type Browser, launchBrowser, launchFirefox } from "../../support/browser.ts";
+import { type Browser, launchBrowser, launchFirefox, type Page } from "../../support/browser.ts";
 import { noCondaPackage, noTool } from "../../support/skip.ts";
 import { openBrowserPage, type OpenedPage } from "./sample.ts";
 import { serveDashboard } from "./simulated.ts";
@@ -83,6 +83,11 @@ export function useSite(name: keyof typeof browsers) {
       await own.page.evaluate(`localStorage.setItem("kubun.token", ${JSON.stringify(status.token)})`);
       await own.page.reload();
       return own.page;
+    },
+    /** Loads the scripts that the page would load on demand, so that a click waits for nothing but API requests. */
+    async loadScripts(page: Page): Promise<void> {
+      const urls = server.scripts.filter((url) => !url.includes("worker"));
+      await page.evaluate(`Promise.all(${JSON.stringify(urls)}.map((url) => import(url))).then(() => undefined)`);
     },
   };
   beforeAll(async () => {
