@@ -211,7 +211,8 @@ func watchResumes(ctx context.Context, c *cluster) error {
 		return err
 	}
 	// Nothing has happened since: the call returns all the same.
-	stream, err := api.Watch(ctx, metav1.ListOptions{ResourceVersion: first.ResourceVersion})
+	// The selector leaves out kube-root-ca.crt, which a controller adds to the new namespace at any time.
+	stream, err := api.Watch(ctx, metav1.ListOptions{ResourceVersion: first.ResourceVersion, LabelSelector: "made-by=check"})
 	if err != nil {
 		return err
 	}
