@@ -108,7 +108,8 @@ func informersFollow(ctx context.Context, c *cluster) error {
 	}
 	if err := until(ctx, "all changes heard", func() (bool, error) {
 		added, updated, deleted := heard.counts()
-		return added >= 21 && updated >= 1 && deleted >= 1, nil
+		// The first 20, "late", and the namespace's kube-root-ca.crt.
+		return added >= 22 && updated >= 1 && deleted >= 1, nil
 	}); err != nil {
 		return err
 	}
